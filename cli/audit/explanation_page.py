@@ -13,15 +13,18 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.audit.late_facts import HEADING, describe_late_facts
+from services.sla.audit.calculation import describe_limit, earned_amount
 from services.sla.audit.explanation import Explanation, TargetPeriod
+from services.sla.audit.fee_and_cap import FeeLine
 from services.sla.audit.format_values import format_fraction, format_local_time
+from services.sla.audit.late_ticket import TicketLateness
 from services.sla.audit.probe_evidence import ConfirmedChange
 from services.sla.projections.subscriptions import MonthFigures
 from shared.locales.durations import format_duration
 from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter
 from shared.terms.rules import excluded_is_up
-from shared.time import format_instant
+from shared.time import format_instant, parse_instant
 
 _MAX_PERIODS = 40
 """How many states of targets are shown; --json has them all."""
@@ -35,15 +38,22 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
     console.print(Text(f"Credit {credit.credit}: {money}", style="bold"))
     _lines(console, [f"account {credit.account}, subscription {credit.subscription}, terms {credit.terms}"])
     _promise(console, found)
-    _what_happened(console, found)
-    _states(console, found)
-    _evidence(console, found, evidence)
+    if found.ticket is not None:
+        _ticket(console, found, found.ticket)
+    else:
+        _what_happened(console, found)
+        _requests(console, found)
+        if found.target_periods or not found.requests:
+            _states(console, found)
+            _evidence(console, found, evidence)
     _corrections(console, found)
     if found.late_facts:
         _heading(console, HEADING)
         _lines(console, describe_late_facts(found.late_facts, found.zone))
     _heading(console, f"Terms used (version {credit.terms})")
     _grid(console, found.terms_used.items())
+    _fee(console, "The fee", found.fee, credit.currency)
+    _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
     _revisions(console, found)
     _proof(console, found)
@@ -52,6 +62,36 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
 def _promise(console: Console, found: Explanation) -> None:
     _heading(console, "The promise")
     _lines(console, filter(None, [f"« {found.promise.page} »", found.promise.plain]))
+
+
+def _ticket(console: Console, found: Explanation, ticket: TicketLateness) -> None:
+    _heading(console, f"The first response to ticket {ticket.ticket}")
+    calculation = found.credit.calculation
+    instants = {"received": ticket.received_at, "due": ticket.due_at, **ticket.endings}
+    rows = [(name, format_local_time(at, found.zone)) for name, at in instants.items()]
+    if "late_by_ms" in calculation:
+        clock = "" if ticket.around_the_clock else " of support hours"
+        until = format_local_time(parse_instant(calculation["late_until"]), found.zone)
+        rows.append(
+            ("late by", f"{format_duration(calculation['late_by_ms'])}{clock}, counted until {until}")
+        )
+    if after := calculation.get("after"):
+        rows.append((f"missed within {after['days']} days", ", ".join(after["tickets"])))
+    if not ticket.is_missed:
+        rows.append(("", "It was answered or withdrawn in time, which was recorded later."))
+    _grid(console, rows)
+
+
+def _requests(console: Console, found: Explanation) -> None:
+    if not found.requests:
+        return
+    _heading(console, "Counted requests")
+    table = _table("target", ">counted for", ">requests", ">failed", ">as downtime")
+    for one in found.requests:
+        times = format_duration(one.counted_ms), format_duration(one.failing_ms)
+        table.add_row(Text(one.target), times[0], str(one.total), str(one.failed), times[1])
+    _show(console, table)
+    _lines(console, ["Each interval is down by its share of failed requests, whatever the probes found."])
 
 
 def _what_happened(console: Console, found: Explanation) -> None:
@@ -72,6 +112,10 @@ def _what_happened(console: Console, found: Explanation) -> None:
             )
     else:
         rows += _month(found, found.figures)
+    if found.standing_ms:
+        rows.append(("standing windows", f"{format_duration(found.standing_ms)} of maintenance"))
+        if found.over_limit_ms:
+            rows.append(("", f"{format_duration(found.over_limit_ms)} of downtime beyond the limit count"))
     _grid(console, rows)
 
 
@@ -79,7 +123,9 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
     as_up = excluded_is_up(found.terms.uptime)
-    yield "in service", format_duration(figures.window_ms)
+    yield "in service", format_duration(figures.window_ms - found.idle_ms)
+    if found.idle_ms:
+        yield "out of service", f"{format_duration(found.idle_ms)} (counted as up)"
     yield "unmeasured", f"{format_duration(figures.unmeasured_ms)} (neither up nor down)"
     yield (
         "excluded",
@@ -93,6 +139,8 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
             yield "", f"{format_duration(elsewhere)} of it in outages credited separately"
         yield "", f"{format_duration(found.counted_ms)} of it counted here"
     yield "uptime", f"{figures.uptime_percent or '-'} %: the promise was {result[figures.met]}"
+    if figures.may_terminate:
+        yield "", "This period gives the customer the right to terminate."
 
 
 def _forgiven(found: Explanation) -> Iterator[tuple[str, str]]:
@@ -208,6 +256,21 @@ def _span(starts_at: int, ends_at: int, zone: str) -> str:
     return f"{format_local_time(starts_at, zone)} to {format_local_time(ends_at, zone)}"
 
 
+def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str) -> None:
+    if not fee:
+        return
+    _heading(console, heading)
+    table = _table("days in service", "how", f">{currency}")
+    for one in fee:
+        price = format_amount(one.price) + (f" / {one.months} months" if one.months > 1 else "")
+        whole = f"billing period from {one.billed_from}" if one.billed_from else "month"
+        how = f"{price} x {one.days} / {one.of_days} days of the {whole}"
+        table.add_row(f"{one.first} to {one.last}", how, format_fraction(Fraction(one.exact)))
+    if len(fee) > 1:
+        table.add_row("total", "", format_fraction(sum((Fraction(one.exact) for one in fee), Fraction(0))))
+    _show(console, table)
+
+
 def _sum(console: Console, found: Explanation, money: str) -> None:
     _heading(console, "The calculation")
     table = _table("what", "how", f">{found.credit.currency}", ">exactly")
@@ -215,8 +278,11 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
         table.add_row(step.what, step.how, format_fraction(Fraction(step.exact)), step.exact)
     exact = str(found.credit.calculation.get("exact", "0"))
     table.add_row("total", "", format_fraction(Fraction(exact)), exact, end_section=True)
-    table.add_row("rounded once, half up", "", Text(format_amount(found.credit.total), "bold"), "")
+    table.add_row("rounded once, half up", "", Text(earned_amount(found.credit), "bold"), "")
     _show(console, table)
+    _lines(console, filter(None, [describe_limit(found.credit)]))
+    if found.cap:
+        _lines(console, (f"  {one.credit}: {format_amount(one.total)}" for one in found.cap.used_by))
     _lines(console, [f"So the credit is {money}."])
     if (claim := found.credit.calculation.get("claim")) is not None:
         _lines(console, [f"It has to be claimed{' by ' + claim['until'] if claim['until'] else ''}."])
@@ -228,7 +294,7 @@ def _revisions(console: Console, found: Explanation) -> None:
     for one in found.revisions:
         recorded = format_instant(one.recorded_at) if one.recorded_at is not None else "-"
         amounts = (format_amount(one.amount), format_amount(one.total))
-        table.add_row(str(one.revision), recorded, one.cause, *amounts)
+        table.add_row(str(one.revision), recorded, Text(one.cause), *amounts)
     _show(console, table)
 
 

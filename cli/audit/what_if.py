@@ -23,8 +23,16 @@ from cli.commands.options import processes_option
 from cli.commands.output import print_json
 from cli.commands.terms import read_terms
 from cli.format1.locations import readable_archive
-from services.sla.audit.terms_comparison import Comparison, Figures, compare_terms, overrule_terms
+from services.sla.audit.terms_comparison import (
+    OPTIONAL_FIGURES,
+    Comparison,
+    Figures,
+    compare_terms,
+    overrule_terms,
+    sum_optional_figures,
+)
 from shared.errors import OperatorError
+from shared.events import TermsPublishedV3
 from shared.locales.plurals import plural
 from shared.money import format_amount
 from shared.terms.versions import TermsVersion
@@ -69,11 +77,12 @@ def what_if(
             comparisons = compare_terms(journal, overruling, progress, processes)
     except InvalidLine as error:
         raise OperatorError(f"{file}: {error}") from None
-    rows = [_row(each) for each in comparisons]
+    has_more = isinstance(published, TermsPublishedV3) or any(sum_optional_figures(comparisons))
+    rows = [_row(each) | (_optional_cells(each) if has_more else {}) for each in comparisons]
     if as_json:
         print_json(rows)
     elif as_csv:
-        writer = csv.DictWriter(sys.stdout, _COLUMNS)
+        writer = csv.DictWriter(sys.stdout, _COLUMNS + (_OPTIONAL_COLUMNS if has_more else ()))
         writer.writeheader()
         writer.writerows({**row, "account": as_text_cell(str(row["account"]))} for row in rows)
     else:
@@ -84,6 +93,12 @@ _COLUMNS = (
     *("month", "account", "currency", "credits", "credits_with_terms", "difference"),
     *("missed_deadlines", "missed_deadlines_with_terms"),
 )
+_OPTIONAL_COLUMNS = tuple(name + side for name in OPTIONAL_FIGURES for side in ("", "_with_terms"))
+_LABELS = {
+    "late_credits": "Of the credits, for late responses",
+    "missed_resolutions": "Missed resolution deadlines",
+    "termination_rights": "Periods with a right to terminate",
+}
 
 
 def _row(each: Comparison) -> dict[str, str | int]:
@@ -91,6 +106,16 @@ def _row(each: Comparison) -> dict[str, str | int]:
     amounts = (before.credits, after.credits, after.credits - before.credits)
     values = (each.month, each.account, each.currency, *map(format_amount, amounts))
     return dict(zip(_COLUMNS, (*values, before.missed, after.missed), strict=True))
+
+
+def _optional_cells(each: Comparison) -> dict[str, str | int]:
+    sides = each.before, each.after
+    values = (_format(name, getattr(side, name)) for name in OPTIONAL_FIGURES for side in sides)
+    return dict(zip(_OPTIONAL_COLUMNS, values, strict=True))
+
+
+def _format(name: str, value: int) -> str | int:
+    return format_amount(value) if name == "late_credits" else value
 
 
 def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: str | None) -> None:
@@ -103,7 +128,10 @@ def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: 
         return
     for _, group in groupby(sorted(comparisons, key=_by_currency), _by_currency):
         of_currency = list(group)
-        click.echo(f"\n{_summary(_sum_up('total', of_currency))}\n")
+        click.echo(f"\n{_summary(_sum_up('total', of_currency))}")
+        for name, before, after in sum_optional_figures(of_currency):
+            click.echo(f"{_LABELS[name]}: {_format(name, after)} instead of {_format(name, before)}.")
+        click.echo()
         table = _table(of_currency)
         needed = Console(width=10_000).measure(table).maximum
         Console(highlight=False, width=max(Console().width, needed)).print(table)
@@ -115,6 +143,10 @@ def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: 
     every = terms.terms.of_all_plans()
     if any(one.uptime is not None and one.uptime.period == "quarter" for one in every):
         click.echo("A quarter that is still open has no credit yet, even where its closed months had one.")
+    if any(one.credits.caps or one.credits.minimum for one in every):
+        click.echo("The amounts are those after the minimum and the caps.")
+    if any(one.uptime is not None and one.uptime.measure == "requests" for one in every):
+        click.echo("Where no requests were counted at the time, the probes decide.")
     if any(one.credits.claim is not None or one.credits.at_end == "forfeited" for one in every):
         click.echo("Every credit counts in full: as claimed, and not forfeited.")
 

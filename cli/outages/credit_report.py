@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import click
+from msgspec import to_builtins
 
 from cli.commands.output import one_line
 from cli.local.find_broker import find_kafka
@@ -78,6 +79,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 **({"claim": {"until": each.claim_until}} if each.needs_claim else {}),
                 **({"at_end": "forfeited"} if each.forfeits else {}),
                 **({"payable": format_amount(each.payable)} if each.payable else {}),
+                **({"limited_by": each.limited_by} if each.limited_by else {}),
                 "held": each.held if preview.knows_holds else None,
             }
             for each in preview.changes
@@ -92,6 +94,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
             for total in preview.totals
         ],
         "unrecorded_events": preview.unrecorded,
+        **({"terminations": to_builtins(preview.terminations)} if preview.terminations else {}),
     }
 
 
@@ -112,6 +115,7 @@ def _table(changes: Sequence[CreditChange]) -> list[str]:
 
 def _row(change: CreditChange) -> tuple[str, ...]:
     notes = [f"uptime {change.uptime_percent} %"] if change.uptime_percent else []
+    notes += [f"limited by the {change.limited_by}"] if change.limited_by else []
     notes += ["on hold"] if change.held else []
     notes += [f"{format_amount(change.payable)} becomes payable"] if change.payable > 0 else []
     if change.is_expired:
@@ -155,6 +159,9 @@ def _summary(preview: CreditPreview) -> list[str]:
             )
         if total.unclaimed_again:
             lines.append(f"{total.currency} {format_amount(total.unclaimed_again)} needs a claim again.")
+    for one in preview.terminations:
+        verb = "gains" if one.may_terminate else "loses"
+        lines.append(f"warning: {one_line(one.subscription)} {verb} the right to terminate for {one.month}.")
     if refunded := preview.refunded:
         lines.append(
             f"Credits of subscriptions that have ended: {len(refunded)}. If Garant issues your invoices, it "

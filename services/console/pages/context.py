@@ -21,7 +21,7 @@ from services.console.pages.renderer import render_page
 from shared.calendar import local_date
 from shared.contracts.client import RequestRefused, ServiceAway
 from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
-from shared.terms.credit_periods import is_quarter, period_dates
+from shared.terms.credit_periods import is_quarter, period_dates, split_credit_id
 from shared.terms.model import BUILT_IN
 from shared.time import MINUTE, parse_instant
 
@@ -110,8 +110,10 @@ class PageContext(ABC):
         running = {name: self.start(call) for name, call in calls.items()}
         return {name: wait() for name, wait in running.items()}
 
-    def name_credit(self, cause: str, period: str) -> str:
-        """What a credit is for: "Uptime in November 2026"."""
+    def name_credit(self, cause: str, period: str, credit: str = "") -> str:
+        """What a credit is for: "Uptime in November 2026". Only its id, `credit`, names a ticket."""
+        if cause == "response":
+            return self.locale.text("credit_for_response", ticket=split_credit_id(credit)[2])
         if cause == "outage":
             day = local_date(parse_instant(period), self.zone)
             return self.locale.text("credit_for_outage", day=self.locale.short_day(day))

@@ -8,10 +8,19 @@ from typing import Any
 
 from msgspec import Struct
 
+from services.sla.audit.format_values import format_fraction
 from shared.errors import OperatorError
 from shared.events import Credit
 from shared.locales.durations import format_duration
+from shared.money import format_amount, round_half_up
 from shared.terms.credit_periods import is_quarter
+
+_CAP_SCOPES = {
+    "outage": "one outage",
+    "period": "the period from {}",
+    "term": "the billing period from {}",
+    "12-months": "the 12 months from {}",
+}
 
 
 class UnknownRule(OperatorError):
@@ -27,7 +36,8 @@ class CalculationStep(Struct, frozen=True):
 
 
 def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
-    """Returns the steps of the calculation in a credit. Their exact amounts add up to its total."""
+    """Returns the steps of the calculation in a credit. Their exact amounts add up to its total before
+    the minimum and the caps."""
     calculation = credit.calculation
     match calculation["rule"]:
         case "started-day":
@@ -36,6 +46,10 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
             )
         case "exact":
             return tuple(_part_of_day(credit, day) for day in calculation["days"])
+        case "late-response":
+            return (_late_response(credit),)
+        case "per-day" if "fee" in calculation:
+            return tuple(_percent(credit, f"an outage on {day}") for day in calculation["dates"])
         case "per-day":
             return tuple(_hours(credit, f"an outage on {day['date']}", day) for day in calculation["days"])
         case "tiers" if "hours_of_fee" in calculation:
@@ -84,6 +98,45 @@ def _hours(credit: Credit, reason: str, day: dict[str, Any]) -> CalculationStep:
         f"{_describe_rate(credit, day)} x {hours} / 24 h",
         str(_rate(day) * Fraction(hours) / 24),
     )
+
+
+def _percent(credit: Credit, reason: str) -> CalculationStep:
+    fee, percent = Fraction(credit.calculation["fee"]), credit.calculation["percent_of_fee"]
+    return CalculationStep(
+        f"{percent} % of the {'quarter' if is_quarter(credit.period) else 'month'}'s fee for {reason}",
+        f"fee {credit.currency} {fee} x {percent} %",
+        str(fee * Fraction(percent) / 100),
+    )
+
+
+def _late_response(credit: Credit) -> CalculationStep:
+    calculation, every_ms = credit.calculation, credit.calculation.get("every_ms")
+    reason = f"each full {format_duration(every_ms)} late" if every_ms else "the late response"
+    once = _percent(credit, reason) if "fee" in calculation else _hours(credit, reason, *calculation["days"])
+    times = f" x {calculation['times']}" if every_ms else ""
+    return CalculationStep(once.what, once.how + times, calculation["exact"])
+
+
+def earned_amount(credit: Credit) -> str:
+    """The rounded amount before the minimum and the caps, like "12.50"."""
+    return format_amount(round_half_up(Fraction(credit.calculation.get("exact", "0")) * 100))
+
+
+def describe_limit(credit: Credit) -> str:
+    """How the minimum or a cap has lowered a credit; empty where neither has."""
+    currency, earned = credit.currency, f"It earns {credit.currency} {earned_amount(credit)}"
+    if minimum := credit.calculation.get("minimum"):
+        return f"{earned}, which is not above the minimum of {currency} {minimum}."
+    if (cap := credit.calculation.get("cap")) is None:
+        return ""
+    if "fee" in cap:
+        times = f" x {cap['times']}" if "times" in cap else ""
+        how = f"{cap['percent_of_fee']} % of a fee of {format_fraction(Fraction(cap['fee']))}{times}"
+    else:
+        how = f"{_describe_rate(credit, *cap['days'])} x {cap['hours_of_fee']} / 24 h"
+    scope = _CAP_SCOPES[cap["per"]].format(cap["from"])
+    used = f" Earlier credits use {currency} {cap['used']} of it." if Fraction(cap["used"]) else ""
+    return f"{earned}, but the cap for {scope} is {currency} {cap['limit']} ({how}).{used}"
 
 
 def _describe_rate(credit: Credit, day: dict[str, Any]) -> str:

@@ -6,26 +6,26 @@ from __future__ import annotations
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from copy import copy
 from datetime import date
 from typing import Any, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.period_figures import month_of_credit, period_figures
+from services.sla.audit.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
+from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.present_timelines import forecast_timeline
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
 from services.sla.projections.periods import month_name, period_of
 from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.subscriptions import all_targets
 from services.sla.projections.timeline import Timeline
 from services.sla.projections.uptime import next_close
 from shared import calendar
-from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
+from shared.events import CreditCause, CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import is_credit_promised, is_quarter, period_dates
@@ -53,7 +53,7 @@ class CreditChange(Struct, frozen=True):
     account: str
     subscription: str
     credit: str
-    cause: Literal["uptime", "outage"]
+    cause: CreditCause
     period: str
     month: str
     currency: str
@@ -72,6 +72,8 @@ class CreditChange(Struct, frozen=True):
     payable: int = 0
     is_promised: bool = True
     """False under built-in terms that never applied; billing holds such a credit."""
+    limited_by: str | None = None
+    """The "cap" or the "minimum", where `after` is less than the credit earns."""
 
     @property
     def is_automatic(self) -> bool:
@@ -90,6 +92,15 @@ class CreditChange(Struct, frozen=True):
     @property
     def difference(self) -> int:
         return self.after - self.before
+
+
+class TerminationChange(Struct, frozen=True, order=True):
+    """The period that ends with the closed `month` would give a right to terminate, or no longer."""
+
+    account: str
+    subscription: str
+    month: str
+    may_terminate: bool
 
 
 class CurrencyTotal(Struct):
@@ -118,6 +129,7 @@ class CreditPreview(Struct, frozen=True):
     unrecorded: int = 0
     knows_holds: bool = False
     quota_warnings: list[QuotaWarned] = []
+    terminations: list[TerminationChange] = []
 
     @property
     def credited(self) -> set[str]:
@@ -185,13 +197,14 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
         list(dict.fromkeys(reason for part in parts for reason in part.rejected)),
         unrecorded,
         quota_warnings=[warning for part in parts for warning in part.quota_warnings],
+        terminations=sorted(one for part in parts for one in part.terminations),
     )
 
 
 def preview_partition(projection: SlaProjection, events: Sequence[Event], now: int) -> CreditPreview:
     """Applies `events` to the projection of one partition, which is of no other use afterwards."""
     history = projection.history
-    expected_before = _expected_credits(history, events, now)
+    expected_before, rights_before = _expected_credits(history, events, now), rights_to_terminate(history)
     emitted = [each for event in events for each in apply_event(projection, event, now)]
     revisions = [each for each in emitted if isinstance(each, CreditGranted)]
     by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
@@ -202,6 +215,7 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     for credit, change in (expected_before | expected_after).items():
         before = expected_before[credit].after if credit in expected_before else 0
         after = change.after if credit in expected_after else 0
+        change = change if after else replace(change, limited_by=None)
         if before != after and change.is_promised:
             changes.append(replace(change, before=before, after=after, highest=max(before, after)))
     today = calendar.local_date(now, history.terms.zone)
@@ -212,7 +226,10 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     ]
     rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
     warnings = _emailed_warnings(history, emitted, now)
-    return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected, quota_warnings=warnings)
+    rights = rights_to_terminate(history)
+    terminations = sorted(TerminationChange(*one, one in rights) for one in rights ^ rights_before)
+    changes.sort(key=_by_customer)
+    return CreditPreview(changes, revisions, rejected, quota_warnings=warnings, terminations=terminations)
 
 
 def _is_expired(change: CreditChange, today: date) -> bool:
@@ -254,7 +271,7 @@ def _change(
     if (dates := period_dates(credit.period)) is not None:
         figures, uptime = period_figures(view, credit.period), view.terms_of(dates[0]).terms.uptime
         percent = figures.uptime_percent
-        if (basis := read_basis(credit)) is not None:
+        if (basis := read_basis(credit, view.terms_of(dates[0]).terms)) is not None:
             measurable_ms = figures.window_ms - left_out_ms(figures.excluded_ms, uptime)
             is_due_to_gaps = not basis.is_earned_by(figures.down_ms, measurable_ms)
     amounts = before, int(credit.total), int(highest)
@@ -267,6 +284,7 @@ def _change(
         needs_claim=claim is not None,
         claim_until=claim and claim["until"],
         forfeits=forfeits,
+        limited_by=next((name for name in ("cap", "minimum") if name in credit.calculation), None),
         is_promised=is_credit_promised(view.terms, credit.period, view.subscription.starts_on),
     )
 
@@ -286,23 +304,13 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
             continue
         for target in own - timelines.keys():
             timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now)
-        view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
+        view = SubscriptionView(copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
             periods = month_name(closing[1]), calendar.quarter_name(closing[1])
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")
     return expected
-
-
-def _copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
-    return replace(
-        subscription,
-        months={month: copy(closed) for month, closed in subscription.months.items()},
-        uptime_credits=dict(subscription.uptime_credits),
-        outage_credits=dict(subscription.outage_credits),
-        quarter_credits=dict(subscription.quarter_credits or {}),
-    )
 
 
 def _named(events: Iterable[Event], field: str) -> set[str]:

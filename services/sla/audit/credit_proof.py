@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from services.sla.audit.credit_revisions import find_revisions, replay_records
+from services.sla.audit.credit_revisions import UnknownCredit, find_revisions, replay_records
 from services.sla.audit.explanation import Explanation, explain_credit
 from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.ungranted_credit import find_ungranted
 from services.sla.checkpoints import store
 from services.sla.checkpoints.check import CheckedCheckpoints, check_checkpoints
 from services.sla.checkpoints.replay import replay_from_checkpoints
@@ -31,7 +32,10 @@ def prove_credit(
             return explain_from_checkpoints(settings, credit)
         except CheckpointUnusable as error:
             notes.append(f"The journal is replayed from its beginning, because {error}.")
-    revisions = find_revisions(settings, credit)
+    try:
+        revisions = find_revisions(settings, credit)
+    except UnknownCredit as error:
+        raise UnknownCredit(find_ungranted(settings, credit) or str(error)) from None
     last = revisions[-1].credit.journal
     if notes and last.offset >= store.INTERVAL:
         report(notes[0])

@@ -9,16 +9,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
-from msgspec import Struct, to_builtins
+from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.audit.calculation import CalculationStep, calculation_steps
 from services.sla.audit.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
+from services.sla.audit.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
 from services.sla.audit.late_facts.finder import find_late_facts
+from services.sla.audit.late_ticket import TicketLateness, find_lateness
 from services.sla.audit.period_figures import period_figures
 from services.sla.audit.promise import Promise, describe_promise, describe_terms
+from services.sla.audit.recalculation import recalculate
+from services.sla.audit.request_sums import RequestSum, sum_requests
 from services.sla.projections.availability import (
-    Availability,
+    DOWN_STATES,
+    Span,
     SubscriptionView,
     availability_between,
     availability_without_limit,
@@ -26,10 +31,11 @@ from services.sla.projections.availability import (
     target_periods,
 )
 from services.sla.projections.credit_amounts import total_ms
-from services.sla.projections.credits import update_credits
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import Outage, find_outages, terms_of_outage
-from services.sla.projections.periods import month_name
+from services.sla.projections.periods import idle_time, month_name
+from services.sla.projections.spans import by_month
+from services.sla.projections.standing_windows import standing_time
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.uptime import closes_at
@@ -92,6 +98,8 @@ class RevisionLine(Struct, frozen=True):
     cause: str
     amount: Amount
     total: Amount
+    reason: str | None = None
+    """The cause as a key for translations, where it is a cap, a ticket or a count of requests."""
 
 
 class Explanation(Struct, frozen=True):
@@ -103,14 +111,14 @@ class Explanation(Struct, frozen=True):
     promise: Promise
     starts_at: Instant
     ends_at: Instant
-    """Of the outage, or of the month's or quarter's part in the service window."""
+    """Of the outage, or of the month's or quarter's part in the service window; of a ticket, its deadline."""
     down_ms: int
     is_ongoing: bool
     """Whether the outage had not ended yet when the credit was granted."""
     counted_ms: int
     """The part of `down_ms` that this credit is for."""
     figures: MonthFigures | None
-    """Those of the month or quarter; None for an outage."""
+    """Those of the month or quarter; None for an outage or a ticket."""
     target_periods: tuple[TargetPeriod, ...]
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
@@ -136,6 +144,16 @@ class Explanation(Struct, frozen=True):
     """Where the `corrections` apply."""
     late_facts: tuple[LateFact, ...] = ()
     """Those that changed the credit or its downtime, up to its last revision."""
+    fee: tuple[FeeLine, ...] = ()
+    cap: CapDetails | None = None
+    ticket: TicketLateness | None = None
+    requests: tuple[RequestSum, ...] = ()
+    idle_ms: int = 0
+    """The time out of service that counts as up."""
+    standing_ms: int = 0
+    """The time in standing maintenance windows."""
+    over_limit_ms: int = 0
+    """The downtime in maintenance that counts because the limit was used up."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -152,9 +170,13 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
             "who published it."
         )
     view = SubscriptionView(history.subscriptions[credit.subscription], history.targets, history.terms)
-    credit = _calculate_again(view, credit)
-    measured_ms, forgiven_ms = 0, 0
-    if (dates := period_dates(credit.period)) is None:
+    credit = replace(credit, calculation=(recalculate(view, credit.credit) or credit).calculation)
+    measured_ms, forgiven_ms, idle_ms, ticket = 0, 0, 0, None
+    if credit.cause == "response":
+        ticket, version = find_lateness(history, credit)
+        start = end = shown_from = shown_until = int(ticket.due_at)  # so no target has a part in it
+        down_ms, is_ongoing, figures = 0, False, None
+    elif (dates := period_dates(credit.period)) is None:
         start, end, down_ms, outage = _find_outage(view, credit, revisions)
         is_ongoing = outage is not None and not outage.ended
         if outage is not None and outage.ended and "down_ms" in credit.calculation:
@@ -169,9 +191,9 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         down_ms, shown_from, shown_until = figures.down_ms, start, end
         if (uptime := version.terms.uptime) is not None:
             measured_ms = measured_time(figures, excluded_is_up(uptime))
+            idle_ms = idle_time(view, dates[0], uptime)[1] if figures.window_ms else 0
         if figures.met is not None:
-            spans = availability_between(view, start, end)
-            forgiven_ms = total_ms((a, b) for a, b, state in spans if state is Availability.DOWN) - down_ms
+            forgiven_ms = _downtime(availability_between(view, start, end)) - down_ms
     terms = replace(version.terms, plans={})  # what other customers were promised is not this one's business
     # A correction that has shortened an outage only touches it.
     corrections = tuple(_corrections(view, replay, start, end, margin=1 if figures is None else 0))
@@ -208,6 +230,14 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         forgiven_ms=forgiven_ms,
         stated_times=stated,
         late_facts=tuple(_late_facts(replay, credit, start, end)),
+        fee=derive_fee(view, credit),
+        cap=derive_cap(view, credit),
+        ticket=ticket,
+        requests=tuple(sum_requests(view, start, end)),
+        idle_ms=idle_ms,
+        standing_ms=total_ms(standing_time(start, end, view.zone, view.terms_of)),
+        over_limit_ms=_downtime(availability_between(view, start, end))
+        - _downtime(availability_without_limit(view, start, end)),
     )
 
 
@@ -221,18 +251,8 @@ def _late_facts(replay: ReplayedCredit, credit: Credit, start: int, end: int) ->
             yield one
 
 
-def _calculate_again(view: SubscriptionView, credit: Credit) -> Credit:
-    """Returns the credit with the calculation that history gives now, as if no credit had been granted yet.
-
-    History may know more than the last revision: what changes no amount causes none.
-    """
-    dates = period_dates(credit.period)
-    since = parse_instant(credit.period) if dates is None else day_start(dates[0], view.zone)
-    not_granted = replace(view.subscription, uptime_credits={}, outage_credits={}, quarter_credits=None)
-    for event in update_credits(replace(view, subscription=not_granted), since, not_granted.evaluated_at):
-        if isinstance(event, Credit) and event.credit == credit.credit:
-            return replace(credit, calculation=to_builtins(event.calculation))
-    return credit
+def _downtime(spans: list[Span]) -> int:
+    return total_ms((start, end) for start, end, state in spans if state in DOWN_STATES)
 
 
 def _find_outage(
@@ -397,16 +417,50 @@ def _revisions(
     second revision by the same entry then follows from its event.
     """
     due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
-    last_offset = -1
+    if tickets := view.subscription.late_tickets:  # their credits are concluded in months without uptime, too
+        months = by_month(min(one.due_at for one in tickets.values()), replay.history.recorded_at, view.zone)
+        due += [closes_at(view, month) for month, _, _ in months]
+    before: Credit | None = None
     for revision in revisions:
         credit = revision.credit
         cause = replay.causes.get(credit.journal.offset)
         recorded_at, event = (cause.recorded_at, cause.event) if cause else (None, None)
-        is_first = credit.journal.offset != last_offset
+        is_first = before is None or credit.journal.offset != before.journal.offset
         if cause and is_first and any(cause.previous_at < at <= cause.recorded_at for at in due):
             event = events.ClockAdvanced()
-        last_offset = credit.journal.offset
-        yield RevisionLine(credit.revision, recorded_at, _describe_cause(event), credit.amount, credit.total)
+        reason, before = _find_reason(event, before, credit), credit
+        text = _describe_cause(event) + _CAP_REASONS.get(reason or "", "")
+        yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
+
+
+_CAP_REASONS = {
+    "cap_taken": "; an earlier credit now uses more of the cap",
+    "cap_freed": "; an earlier credit now uses less of the cap",
+}
+_TICKET_NEWS: dict[type, str] = {
+    events.TicketOpened: "opened",
+    events.SeverityChanged: "reprioritised",
+    events.FirstResponseSent: "answered",
+    events.TicketClosed: "closed",
+    events.TicketReopened: "reopened",
+    events.TicketWithdrawn: "withdrawn",
+}
+
+
+def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
+    """Where a credit earns the same under the same contract, only other credits can change its total."""
+    if isinstance(event, events.SubscriptionChanged | events.SubscriptionCancelled | events.TermsPublished):
+        return None
+    old, new = before.calculation if before else {}, credit.calculation
+    if "cap" in old | new and old.get("exact") == new.get("exact"):
+        return "cap_taken" if credit.amount < 0 else "cap_freed"
+    if credit.cause != "response":
+        return "requests" if isinstance(event, events.RequestsCounted) else None
+    if isinstance(event, events.TicketEvent):
+        if credit.credit != f"{credit.subscription}/response/{event.ticket}":
+            return "other_ticket"
+        return "response" if isinstance(event, events.FirstResponseSent) else "ticket"
+    return "unanswered" if isinstance(event, events.ClockAdvanced) else None
 
 
 def _describe_cause(event: events.Event | None) -> str:
@@ -437,5 +491,10 @@ def _describe_cause(event: events.Event | None) -> str:
             return f"end of {event.subscription} on {event.ends_on}"
         case events.TermsPublished():
             return f"terms {event.version}, in force from {event.effective_on}"
+        case events.RequestsCounted():
+            since = format_instant(event.since)
+            return f"{event.failed} of {event.total} requests to {event.target} failed from {since}"
+        case _ if isinstance(event, events.TicketEvent) and type(event) in _TICKET_NEWS:
+            return f"ticket {event.ticket} {_TICKET_NEWS[type(event)]}"
         case _:
             return type(event).__name__

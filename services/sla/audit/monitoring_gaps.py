@@ -7,7 +7,8 @@ from datetime import date
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.availability import SubscriptionView, target_periods
-from services.sla.projections.timeline import Timeline, TimelineState, spans_between
+from services.sla.projections.failed_requests import apply_counts, counts_between
+from services.sla.projections.timeline import TimelineSpan, TimelineState, spans_between
 from shared.calendar import day_start
 from shared.errors import OperatorError
 from shared.settings import KafkaSettings
@@ -30,9 +31,14 @@ def find_gaps(
             view, max(first, view.window_start), min(last, view.window_end)
         )
         for target in targets
-        for begins, ends, state in spans_between(
-            view.targets.get(target) or Timeline(), start, end, view.bridge_ms
-        )
-        if state not in (TimelineState.UP, TimelineState.DOWN)
+        for begins, ends, state in _states(view, target, start, end)
+        if state not in (TimelineState.UP, TimelineState.DOWN, TimelineState.FAILING)
     ]
     return sorted(gaps, key=lambda gap: gap.starts_at - gap.ends_at)
+
+
+def _states(view: SubscriptionView, target: str, start: int, end: int) -> list[TimelineSpan]:
+    """Time in which requests decide is measured, even without probes."""
+    timeline = view.timeline(target)
+    counts = counts_between(timeline, start, end, view.zone, view.terms_of)
+    return apply_counts([spans_between(timeline, start, end, view.bridge_ms)], [counts], [])[0]

@@ -7,6 +7,7 @@ from datetime import date
 from msgspec.structs import asdict
 
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.history import History
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import MonthFigures
 from shared.calendar import add_months, local_date, month_of, quarter_name
@@ -24,7 +25,9 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
         return months[0]
     for figures in months:
         if figures.quarter is not None:
-            return MonthFigures(**asdict(figures.quarter), terms=figures.terms)
+            return MonthFigures(
+                **asdict(figures.quarter), terms=figures.terms, may_terminate=figures.may_terminate
+            )
     return MonthFigures(
         sum(figures.window_ms for figures in months),
         sum(figures.excluded_ms for figures in months),
@@ -38,7 +41,7 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
 
 def month_of_credit(credit: Credit, zone: str) -> str:
     """The month that a credit is counted in, like "2026-11": its own, the last of its quarter, or the one in
-    which its outage began."""
+    which its outage began or its ticket was due."""
     return month_name(month_of_period(credit.period, zone))
 
 
@@ -46,3 +49,13 @@ def month_of_period(period: str, zone: str) -> date:
     """The same by the period in the credit's id, as the month's first date."""
     dates = period_dates(period)
     return month_of(local_date(parse_instant(period), zone)) if dates is None else add_months(dates[1], -1)
+
+
+def rights_to_terminate(history: History) -> set[tuple[str, str, str]]:
+    """The account, the subscription and the last month of each period that gives a right to terminate."""
+    return {
+        (subscription.account, name, month_name(month))
+        for name, subscription in history.subscriptions.items()
+        for month, closed in subscription.months.items()
+        if closed.figures.may_terminate
+    }

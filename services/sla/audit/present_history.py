@@ -56,9 +56,18 @@ class PresentHistories:
             and not targets.isdisjoint(event.targets)
         }
 
+    def owners_of(self, credit: str) -> set[tuple[int, str]]:
+        """The partition and the id of each subscription that a credit with this id could belong to."""
+        return {
+            (self.partition_of(event.account, record.partition), event.subscription)
+            for record in self._subscription_records
+            if isinstance(event := _decode(record), SubscriptionStarted)
+            and credit.startswith(f"{event.subscription}/")
+        }
+
     def read(self, partition: int, now: int) -> tuple[SlaProjection, int]:
         """Returns the projection of a partition at `now` (ms), and how many of its events the journal has not
-        recorded yet. Tickets that are not recorded yet are left out: no credit depends on them."""
+        recorded yet. Ticket events count only once they are recorded."""
         projection = SlaProjection(restore_history(self._settings, partition))
         history = projection.history
         for record in self._journal.read_partition(partition, history.position + 1):

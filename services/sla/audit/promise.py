@@ -1,4 +1,4 @@
-"""The two promises that earn credits: in words, and the values of the terms that decide about them."""
+"""The promises that earn credits: in words, and the values of the terms that decide about them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,17 @@ from msgspec import Struct
 
 from shared.locales.locale import Language
 from shared.terms.fields.lookup import used_options
-from shared.terms.model import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
+from shared.terms.model import (
+    BUILT_IN,
+    Exact,
+    LateCredit,
+    Maintenance,
+    PerDay,
+    StartedDay,
+    Terms,
+    Tiers,
+    UptimeTerms,
+)
 from shared.terms.versions import TermsVersion
 from shared.terms.wording import describe
 from shared.terms.wording.sections import Block, Paragraph
@@ -37,7 +47,7 @@ _NO_PROMISE = "The terms that apply make no such promise."
 
 
 def describe_promise(cause: str, terms: Terms) -> Promise:
-    """Returns the promise behind a credit of `cause` ("outage" or "uptime") under the `terms` of one plan."""
+    """Returns the promise behind a credit of `cause` under the `terms` of one plan."""
     if terms == BUILT_IN:
         return Promise(PAGE[cause], _PAGE_IN_ENGLISH[cause])
     promise, payment = word_promise(cause, terms, "en")
@@ -47,8 +57,8 @@ def describe_promise(cause: str, terms: Terms) -> Promise:
 def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
     """What the SLA page says that a credit of `cause` is given for, and how the customer gets it. Both are
     empty where the terms make no such promise."""
-    sections = {section.key: section for section in describe.describe_terms(terms, language)}
-    if (section := sections.get("outage_credit" if cause == "outage" else "uptime_credit")) is None:
+    sections = {str(section.key): section for section in describe.describe_terms(terms, language)}
+    if (section := sections.get(f"{cause}_credit")) is None:
         return "", ""
     payment = sections["credits"].blocks if "credits" in sections else ()
     conditions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
@@ -70,9 +80,15 @@ def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None =
     """
     terms, uptime, outage = version.terms, version.terms.uptime, version.terms.outage
     plan = {} if version.plan is None else {"plan": version.plan}
+    if cause == "response" and terms.support and (late := terms.support.late_credit):
+        return (
+            plan | _describe_late_credit(late) | {"local time": terms.zone} | _describe_options(terms.credits)
+        )
     if uptime is None or (cause == "outage" and outage is None):
         return {**plan, "credit": "none", "local time": terms.zone}
     long_outages = None if outage is None else f"outages of more than {outage.longer_than_hours} h"
+    if outage is not None and outage.longer_than_minutes:
+        long_outages = f"{long_outages} {outage.longer_than_minutes} min"
     rows: dict[str, str | None]
     if cause == "outage" and outage is not None:
         rows = {"credited": long_outages, "credit": _describe_rule(outage.credit, uptime)}
@@ -89,11 +105,28 @@ def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None =
         "maintenance": _describe_maintenance(uptime.maintenance),
         "unmeasured time": f"counts as down between downtime, up to {bridge_hours} h",
     }
-    for field, value in used_options(terms):
-        if field.explanation is not None:
-            name, explain = field.explanation
-            rows[name] = explain(value)
+    rows |= _describe_options(terms)
     return plan | {name: value for name, value in rows.items() if value is not None}
+
+
+def _describe_options(part: Struct) -> dict[str, str]:
+    explained = ((field.explanation, value) for field, value in used_options(part) if field.explanation)
+    return {name: explain(value) for (name, explain), value in explained}
+
+
+def _describe_late_credit(rule: LateCredit) -> dict[str, str]:
+    credited = "each missed first response"
+    if rule.every_minutes:
+        credited = f"each full {rule.every_minutes} min that a first response is late"
+    elif rule.after:
+        credited = f"{rule.after.missed} missed first responses within {rule.after.days} days"
+    return {"credited": credited, "credit": _describe_share(rule, "month")}
+
+
+def _describe_share(share: PerDay | LateCredit, period: str) -> str:
+    if share.hours_of_fee is None:
+        return f"{share.percent_of_fee} % of the {period}'s fee"
+    return f"the price of {share.hours_of_fee} h"
 
 
 def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, uptime: UptimeTerms) -> str:
@@ -104,7 +137,8 @@ def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, uptime: UptimeTerm
             return ("" if rule.times == 1 else f"{rule.times} times ") + "the price of exactly that time"
         case PerDay():
             longer = f"an outage of more than {rule.longer_than_minutes} min"
-            return f"the price of {rule.hours_of_fee} h for each day with {longer}"
+            even = ", even if the promise was kept" if rule.even_if_met else ""
+            return f"{_describe_share(rule, uptime.period)} for each day with {longer}{even}"
         case Tiers() if any(tier.hours_of_fee is not None for tier in rule.tiers):
             return "a part of the fee by the uptime reached"
         case Tiers():

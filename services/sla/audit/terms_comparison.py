@@ -4,7 +4,7 @@ Nothing is published or stored."""
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import date
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
@@ -13,9 +13,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.audit.partition_replay import replay_batches, useful_processes
-from services.sla.audit.period_figures import month_of_credit
+from services.sla.audit.period_figures import month_of_credit, rights_to_terminate
 from services.sla.audit.worker_processes import run_tasks
-from services.sla.figures.responses import promised_due_at
+from services.sla.figures.responses import promised_due_at, resolution_of
 from services.sla.projections.history import History
 from shared.calendar import local_date
 from shared.errors import OperatorError
@@ -54,6 +54,14 @@ class Figures(Struct):
 
     credits: int = 0
     missed: int = 0
+    late_credits: int = 0
+    """The part of `credits` that is for late responses."""
+    missed_resolutions: int = 0
+    termination_rights: int = 0
+
+
+OPTIONAL_FIGURES = ("late_credits", "missed_resolutions", "termination_rights")
+"""Those that only some terms can have."""
 
 
 Key = tuple[str, str, str]
@@ -69,6 +77,15 @@ class Comparison(Struct, frozen=True):
     currency: str
     before: Figures
     after: Figures
+
+
+def sum_optional_figures(comparisons: Sequence[Comparison]) -> Iterator[tuple[str, int, int]]:
+    """Yields the name of each optional figure that occurs, with its sum before and after."""
+    for name in OPTIONAL_FIGURES:
+        before = sum(getattr(each.before, name) for each in comparisons)
+        after = sum(getattr(each.after, name) for each in comparisons)
+        if before or after:
+            yield name, before, after
 
 
 class OverruledTerms(TermsVersions, kw_only=True):
@@ -168,10 +185,18 @@ def sum_up_partition(
         if is_credit_promised(
             history.terms, credit.period, history.subscriptions[credit.subscription].starts_on
         ):
-            figures[month_of_credit(credit, zone), credit.account, credit.currency].credits += credit.total
+            of_month = figures[month_of_credit(credit, zone), credit.account, credit.currency]
+            of_month.credits += credit.total
+            of_month.late_credits += credit.total if credit.cause == "response" else 0
     for ticket, key in missed.items():
         figures[key].missed += promised_due_at(history.tickets[ticket], history.terms) is not None
-    yield {key: each for key, each in figures.items() if each.credits or each.missed}
+    for one in history.tickets.values():
+        if (resolution := resolution_of(one)) and resolution.outcome in ("late", "missed"):
+            currency = history.subscriptions[one.subscription].currency
+            figures[_month(history, one.received_at), one.account, currency].missed_resolutions += 1
+    for account, subscription, month in rights_to_terminate(history):
+        figures[month, account, history.subscriptions[subscription].currency].termination_rights += 1
+    yield {key: each for key, each in figures.items() if each != Figures()}
 
 
 def _count(

@@ -41,7 +41,10 @@ def add_count(timeline: Timeline, event: RequestsCounted) -> int:
     if start == end:
         return NEVER
     _replace(
-        timeline.counts, start, end, [Count(start, end, event.total, event.failed)] if event.total else []
+        timeline.counts,
+        start,
+        end,
+        [Count(start, end, event.total, event.failed, end - start)] if event.total else [],
     )
     return start
 

@@ -74,6 +74,8 @@ class Count(Struct, frozen=True, array_like=True, gc=False):
     ends_at: int
     total: int
     failed: int
+    whole_ms: int = 0
+    """The length of the whole, by which an explanation sums up parts."""
 
 
 class Timeline(Struct, array_like=True, gc=False):

@@ -117,7 +117,7 @@ def find_credit(request: RequestContext, text: str) -> Iterator[Match]:
     request.customers.read_names(one.account for one in credits)
     for one in credits:
         amount = request.locale.money(one.granted, one.currency)
-        title = request.name_credit(one.cause, one.period)
+        title = request.name_credit(one.cause, one.period, one.credit)
         yield Match(title, address_of(one.credit), f"{request.customers.name(one.account)} · {amount}")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
@@ -13,8 +14,9 @@ from msgspec import Struct
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
-from services.sla.audit.calculation import calculation_steps
+from services.sla.audit.calculation import calculation_steps, earned_amount
 from services.sla.audit.explanation import OVER_LIMIT, Explanation
+from services.sla.audit.fee_and_cap import FeeLine
 from services.sla.audit.format_values import format_fraction
 from services.sla.audit.promise import word_promise
 from shared.contracts.billing.credits import CreditRecordResponse
@@ -44,17 +46,83 @@ class Sum(Struct, frozen=True):
 
     lines: list[SumLine]
     exact: str
+    limits: list[SumLine] = []
+    """How the minimum or a cap leads from there to the credit."""
+    is_capped: bool = False
 
 
-def _read_sum(request: PageContext, credit: Credit) -> Sum:
+def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -> Sum:
     """The calculation of a credit, in the person's language."""
     calculation = credit.calculation
     days = calculation.get("days")
     lines = []
     for number, step in enumerate(calculation_steps(credit)):
-        what, how = _describe_day(request, credit, number) if days else _describe_rule(request, credit)
+        if "ticket" in calculation or "dates" in calculation:
+            what, how = _describe_occasion(request, credit, number)
+        else:
+            what, how = _describe_day(request, credit, number) if days else _describe_rule(request, credit)
         lines.append(SumLine(what, how, request.locale.decimal(format_fraction(Fraction(step.exact)))))
-    return Sum(lines, request.locale.decimal(format_fraction(Fraction(calculation.get("exact", "0")))))
+    exact = request.locale.decimal(format_fraction(Fraction(calculation.get("exact", "0"))))
+    return Sum(lines, exact, list(_read_limits(request, credit, found)), "cap" in calculation)
+
+
+def _read_limits(request: PageContext, credit: Credit, found: Explanation | None) -> Iterator[SumLine]:
+    """A link can be passed on, so its page only sums up the customer's other credits."""
+    locale, currency = request.locale, credit.currency
+
+    def line(what: str, how: str, amount: str) -> SumLine:
+        return SumLine(what, how, locale.money(amount, "").strip())
+
+    if minimum := credit.calculation.get("minimum"):
+        what = locale.text("sum_minimum", amount=_format_fee(request, Fraction(minimum), currency))
+        yield line(what, "", f"-{earned_amount(credit)}")
+    if (cap := credit.calculation.get("cap")) is None:
+        return
+    what = locale.text(f"sum_cap_{cap['per']}", day=locale.short_day(date.fromisoformat(cap["from"])))
+    yield line(what, _describe_share(request, cap, currency, cap.get("times")), cap["limit"])
+    if found and found.cap and request.is_signed_in:
+        for one in found.cap.used_by:
+            name = request.name_credit(one.cause, one.period, one.credit)
+            yield line(locale.text("sum_used"), name, format_amount(-one.total))
+    elif Fraction(cap["used"]):
+        yield line(locale.text("sum_used"), "", f"-{cap['used']}")
+
+
+def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str) -> Sum:
+    locale, lines = request.locale, []
+    for one in fee:
+        price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
+        rate = f"{price} × {one.days} / {one.of_days}"
+        if one.billed_from is None:
+            how = locale.text("fee_of_month", rate=rate)
+        else:
+            how = locale.text("fee_of_billing_period", rate=rate, day=locale.short_day(one.billed_from))
+        what = f"{locale.short_day(one.first)} – {locale.short_day(one.last)}"
+        lines.append(SumLine(what, how, locale.decimal(format_fraction(Fraction(one.exact)))))
+    return Sum(lines, locale.decimal(format_fraction(sum((Fraction(one.exact) for one in fee), Fraction(0)))))
+
+
+def _describe_occasion(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
+    """Describes the share that a late response earns, or one date with an outage."""
+    locale, calculation = request.locale, credit.calculation
+    what, times = locale.text("sum_late"), None
+    if dates := calculation.get("dates"):
+        what = locale.text("credit_for_outage", day=locale.short_day(date.fromisoformat(dates[index])))
+    elif every_ms := calculation.get("every_ms"):
+        what, times = locale.text("sum_late_every", time=locale.duration(every_ms)), calculation["times"]
+    return what, _describe_share(request, calculation, credit.currency, times)
+
+
+def _describe_share(request: PageContext, share: dict[str, Any], currency: str, times: str | None) -> str:
+    locale = request.locale
+    if "fee" in share:
+        fee = _format_fee(request, Fraction(share["fee"]), currency)
+        how = f"{fee} × {locale.percent(share['percent_of_fee'])}"
+    else:
+        (day,) = share["days"]
+        rate = locale.text("sum_rate", price=locale.money(day["price"], currency), days=day["term_days"])
+        how = f"{rate} × {_number(request, share['hours_of_fee'])} / 24"
+    return f"{how} × {times}" if times else how
 
 
 def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
@@ -133,7 +201,9 @@ def add_explanation(
     return {
         "record": record,
         "event": event,
-        "sum": _read_sum(request, found.credit if found else event),
+        "sum": _read_sum(request, found.credit if found else event, found),
+        "fee": _read_fee(request, found.fee if found else (), event.currency),
+        "cap_fee": _read_fee(request, found.cap.fee if found and found.cap else (), event.currency),
         "rounded": format_amount(event.total),
         "task": task,
         "found": found,

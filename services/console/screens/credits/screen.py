@@ -8,6 +8,7 @@ from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 from shared.contracts.billing.credits import RELEASE_CREDIT
+from shared.terms.credit_periods import split_credit_id
 
 SCREEN = Screen("credits", position=3, shortcut="r")
 
@@ -34,4 +35,4 @@ def release_credit(request: RequestContext, credit: str, amount: str, reason: st
         "reason": reason,
         "amount": amount,
     }
-    request.billing.call(RELEASE_CREDIT, credit.rsplit("/", 2)[0], body=body)
+    request.billing.call(RELEASE_CREDIT, split_credit_id(credit)[0], body=body)

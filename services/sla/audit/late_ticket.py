@@ -1,0 +1,40 @@
+"""The ticket behind a credit for a late first response."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from services.sla.projections.deadlines import TicketEnding
+from services.sla.projections.history import History
+from services.sla.projections.timeline import NEVER
+from shared.events import Credit
+from shared.terms.versions import TermsVersion
+from shared.time import Instant
+
+
+class TicketLateness(Struct, frozen=True):
+    """A ticket's deadline. The credit's calculation says how late it counts."""
+
+    ticket: str
+    received_at: Instant
+    due_at: Instant
+    around_the_clock: bool
+    """False where only support hours count."""
+    endings: dict[str, Instant]
+    """When it was "answered", "closed" and "withdrawn", as far as it was."""
+    is_missed: bool
+
+
+def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:
+    """The ticket of a late credit, and the terms under which it was recorded."""
+    name = credit.credit.removeprefix(f"{credit.subscription}/response/")
+    ticket, late = (
+        history.tickets[name],
+        (history.subscriptions[credit.subscription].late_tickets or {})[name],
+    )
+    ending = ticket.ending or TicketEnding()
+    instants = {"answered": ending.answered_at, "closed": ending.closed_at, "withdrawn": ending.withdrawn_at}
+    endings = {how: Instant(at) for how, at in instants.items() if at < NEVER}
+    times = Instant(ticket.received_at), Instant(late.due_at)
+    lateness = TicketLateness(name, *times, late.around_the_clock, endings, late.is_missed)
+    return lateness, history.terms.numbered(late.terms).for_plan(late.plan)

@@ -1,0 +1,60 @@
+"""Calculates a credit again from history, which may know more than its last revision: a change that leaves
+the amount as it is causes no event."""
+
+from __future__ import annotations
+
+from copy import copy
+
+from msgspec import to_builtins
+from msgspec.structs import replace
+
+from services.sla.projections import credit_keys
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.credit_keys import CreditKey
+from services.sla.projections.credits import update_credits
+from services.sla.projections.sorted_dict import by_key, insert_sorted
+from services.sla.projections.subscriptions import GrantedCredit, SubscriptionHistory
+from shared.calendar import day_start
+from shared.events import Credit
+from shared.money import Amount
+from shared.terms.credit_periods import credit_day, is_quarter, period_dates
+from shared.time import parse_instant
+
+_ALWAYS_REVISED = GrantedCredit(0, Amount(-1))
+"""No credit has this total, so the projection emits even one of 0."""
+
+
+def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
+    """The credit with this id as history gives it now. Only its total and its calculation are of use."""
+    if (key := key_of(view, credit)) is None:
+        return None
+    subscription, dates = copy_credits(view.subscription), period_dates(key.period)
+    insert_sorted(credit_keys.granted_like(subscription, key), key.entry, _ALWAYS_REVISED, by_key)
+    since = key.at if dates is None else day_start(dates[0], view.zone)
+    for event in update_credits(replace(view, subscription=subscription), since, subscription.evaluated_at):
+        if isinstance(event, Credit) and event.credit == credit:
+            return replace(event, calculation=to_builtins(event.calculation))
+    return None
+
+
+def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:
+    """The key of the credit with this id; None where the subscription can have no such credit."""
+    cause, _, name = credit.removeprefix(f"{view.subscription.subscription}/").partition("/")
+    if cause == "response":
+        ticket = (view.subscription.late_tickets or {}).get(name)
+        return ticket and credit_keys.response_key(name, ticket.due_at)
+    if (dates := period_dates(name)) is not None:
+        return (credit_keys.quarter_key if is_quarter(name) else credit_keys.month_key)(view, dates[0])
+    return credit_keys.outage_key(parse_instant(name)) if credit_day(name, view.zone) else None
+
+
+def copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
+    """A copy whose months and credits can be updated without changing the original."""
+    return replace(
+        subscription,
+        months={month: copy(closed) for month, closed in subscription.months.items()},
+        uptime_credits=dict(subscription.uptime_credits),
+        outage_credits=dict(subscription.outage_credits),
+        quarter_credits=dict(subscription.quarter_credits or {}),
+        response_credits=dict(subscription.response_credits or {}),
+    )
