@@ -167,17 +167,6 @@ def read_price(text: str) -> Decimal:
         return Decimal(read_amount(text, find_currency(text))) / 100
 
 
-def read_prices(text: str) -> dict[str, Decimal]:
-    """The amounts in "CHF 1000, EUR 1100", by currency."""
-    prices = {}
-    for part in re.split(r"[;\n]|,(?![\d-])", text):
-        currency = find_currency(part)
-        if currency is None or currency in prices:
-            raise UnreadableValue("currency", text, "must name each currency once, like CHF 1000, EUR 1100")
-        prices[currency] = read_price(part)
-    return prices
-
-
 def format_prices(prices: Mapping[str, Decimal | str]) -> str:
     """Amounts by currency as "CHF 1000, EUR 1100"."""
     return ", ".join(f"{currency} {format_decimal(Decimal(one))}" for currency, one in prices.items())

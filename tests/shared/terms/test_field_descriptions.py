@@ -12,8 +12,9 @@ from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from services.console.screens.terms.wording import describe_value
-from shared.events import TermsPublishedV2
+from shared.events import terms_event
 from shared.locales.locale import LANGUAGES
+from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.terms_file import read_terms_file
@@ -21,9 +22,12 @@ from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import DESCRIPTIONS
 from shared.terms.fields.lookup import fields_of
 from shared.terms.model import WEEKDAYS, Plan, Terms
-from tests.shared.terms.test_terms_wording import EVERYTHING, terms_with, words
+from tests.shared.terms.test_terms_wording import terms_with, words
 
-WITHOUT_OPTIONS = terms_with(EVERYTHING, {"uptime.maintenance.limit": None, "credits": {}})
+WITHOUT_OPTIONS = {
+    "uptime.maintenance.excluded": True,
+    "uptime.credit": {"rule": "tiers", "tiers": [{"below_percent": "99.5", "percent_of_fee": "10"}]},
+}
 
 
 def walk(struct, descends=lambda _: True, at=()):
@@ -43,7 +47,7 @@ OPTIONS = {
 
 
 def test_the_model_and_the_descriptions_have_the_same_fields():
-    assert list(walk(TermsPublishedV2))
+    assert list(walk(Draft))
     for struct, described in DESCRIPTIONS.items():
         assert described.keys() == set(struct.__struct_encode_fields__)
 
@@ -72,7 +76,8 @@ def test_the_example_of_an_optional_field_survives_file_and_editor_and_is_put_in
         (tmp_path / "terms").write_text(text)
         return read_terms_file(tmp_path / "terms")
 
-    field, written = OPTIONS[path], file_fields(TermsPublishedV2("1", date.min, False, WITHOUT_OPTIONS))
+    old = terms_with(WITHOUT_OPTIONS, {} if path.startswith("outage") else {"outage": None})
+    field, written = OPTIONS[path], file_fields(terms_event("1", date.min, False, old))
     assert field.comment
     part = written["terms"]
     for key in path.split(".")[:-1]:
@@ -84,9 +89,11 @@ def test_the_example_of_an_optional_field_survives_file_and_editor_and_is_put_in
     form = Form(write_fields(msgspec.to_builtins(draft.terms)), read_locale("en", "terms"))
     assert (msgspec.convert(read_terms(form, draft.terms.zone), Terms), form.errors) == (draft.terms, {})
 
-    [row] = [row for row in compare_terms(WITHOUT_OPTIONS, draft.terms)[0] if row.is_changed]
+    [row] = [
+        row for row in compare_terms(old, draft.terms)[0] if row.is_changed and row.new is not msgspec.UNSET
+    ]
     assert row.path == path
     for language in LANGUAGES:
         locale = read_locale(language, "terms")
         assert describe_value(path, row.old, locale) != describe_value(path, row.new, locale)
-        assert words(draft.terms, language) != words(WITHOUT_OPTIONS, language)
+        assert words(draft.terms, language) != words(old, language)
