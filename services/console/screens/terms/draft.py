@@ -40,7 +40,7 @@ from services.console.screens.terms.terms_fields import (
 )
 from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.terms_comparison import Comparison
+from services.sla.audit.terms_comparison import Comparison, sum_optional_figures
 from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.contracts.client import RequestRefused
 from shared.contracts.status.terms import (
@@ -77,6 +77,8 @@ class Sum(Struct):
     credits_with_terms: int = 0
     missed: int = 0
     missed_with_terms: int = 0
+    optional: list[tuple[str, int, int]] = []
+    """Of a year: the figures that only some terms have, before and after."""
 
 
 @SCREEN.get("/new")
@@ -278,7 +280,7 @@ def _comparison_values(draft: str, task: ComparisonTask | None, plan: str | None
         "compared_plan": plan,
         "task": task,
         "months": months,
-        "years": _sum_years(months),
+        "years": _sum_years(months, task.found if task else []),
         "amount": format_amount,
     }
 
@@ -296,12 +298,16 @@ def _sum_by_month(comparisons: list[Comparison]) -> list[Sum]:
     return [sums[key] for key in sorted(sums, reverse=True)]
 
 
-def _sum_years(months: list[Sum]) -> list[Sum]:
+def _sum_years(months: list[Sum], comparisons: list[Comparison]) -> list[Sum]:
     """The sum of each currency."""
     sums: dict[str, Sum] = {}
     for one in months:
         year = sums.setdefault(one.currency, Sum(one.currency))
         _add(year, one.credits, one.credits_with_terms, one.missed, one.missed_with_terms)
+    shown = {f"{one.month:%Y-%m}" for one in months}
+    for currency, year in sums.items():
+        own = [each for each in comparisons if each.currency == currency and each.month in shown]
+        year.optional = list(sum_optional_figures(own))
     return list(sums.values())
 
 
