@@ -19,9 +19,11 @@ from shared.contracts.support.staff_alerts import (
     OutagesNearCredit,
     StaffAlert,
     TargetsChanged,
+    TerminationRightsGained,
     TrialAlert,
     UrgentTickets,
 )
+from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.money import format_amount
@@ -77,6 +79,9 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
             key = "outage_near" if about.subscriptions[0].earns_credit_at > alert.at else "outage_beyond"
             title, rows = writer.text(key, who=writer.customers(about)), writer.outages_rows(about)
             path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
+        case TerminationRightsGained():
+            title, rows = writer.text("may_terminate", who=writer.customers(about)), writer.rights_rows(about)
+            path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/reports"
         case IbanChanged():
             key = "iban_changed" if about.old else "iban_added"
             title, path = writer.text(key, currency=about.currency), "/system/seller"
@@ -124,7 +129,7 @@ class _Writer:
         more = [self.text("more", n=self._locale.number(count - len(shown)))] if count > len(shown) else []
         return self._locale.listing([*shown, *more])
 
-    def customers(self, about: BudgetsUsed | OutagesNearCredit) -> str:
+    def customers(self, about: BudgetsUsed | OutagesNearCredit | TerminationRightsGained) -> str:
         if about.customers == 1:
             return _short(about.subscriptions[0].account)
         return self.text("customers", n=self._locale.number(about.customers))
@@ -222,6 +227,11 @@ class _Writer:
             key = "earns_at" if one.threshold_ms else "earns_at_once"
             threshold = format_downtime_nowrap(one.threshold_ms)
             yield _whose(one.account, one.subscription), self.text(key, threshold=threshold, **times)
+        yield from self._others(about.count, about.subscriptions)
+
+    def rights_rows(self, about: TerminationRightsGained) -> Iterator[Row]:
+        for one in about.subscriptions:
+            yield _whose(one.account, one.subscription), word_termination(one.right, self._locale.language)
         yield from self._others(about.count, about.subscriptions)
 
     def _causes(self, targets: Sequence[str]) -> Iterator[Row]:

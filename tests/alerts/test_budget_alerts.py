@@ -8,9 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from shared import events
-from shared.terms.model import BUILT_IN, PerDay
+from shared.terms.model import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
 from shared.time import HOUR, Instant
 from tests.alerts.installation import Installation, published, words
+from tests.sla.other_terms import promise, publish, uptime
 from tests.sla.story import announced, started, terms_with
 
 
@@ -209,3 +210,50 @@ def test_the_first_downtime_beside_an_unmeasured_target_is_a_breach_that_names_i
     (alert,) = here.alerts(2, "budget")
     assert alert.title == "Error budget used up: A-1"
     assert "Not monitored, so no time counts as up: apq" in words(alert)
+
+
+def test_failed_requests_use_the_budget_without_an_outage(engine):
+    terms = publish(promise(uptime(measure="requests")))
+    here = Installation(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
+    found = []
+    for _ in range(4):
+        assert here.alerts(60) == []
+        here.publish(events.RequestsCounted("db", Instant(here.now - HOUR), here.clock(), 6, 1))
+        found.append([(one.about.percent, one.about.targets) for one in here.alerts()])
+    assert found == [[], [], [(50, ["db"])], [(90, ["db"])]]
+    here.start()
+    assert [one for _ in range(3) for one in here.alerts(24 * 60)] == []
+
+
+@pytest.mark.parametrize(
+    "terms",
+    [
+        promise(outage=OutageTerms(0, StartedDay(), 8)),
+        promise(uptime(credit=PerDay(8, percent_of_fee=Decimal(5), even_if_met=True))),
+    ],
+)
+def test_a_short_outage_is_reported_with_what_the_cap_leaves(engine, terms):
+    terms = replace(terms, credits=CreditTerms("price", caps=(Cap("period", Decimal(1)),)))
+    here = Installation(engine, publish(terms), started())
+    here.down()
+    assert here.alerts(5, "outage") == []
+    assert "Credits at stake: CHF 1.00" in words(*here.alerts(1, "outage"))
+    here.wait(5)
+    here.up()
+    here.wait(24 * 60)
+    here.down()
+    assert here.alerts(6, "outage") == []
+
+
+def test_a_right_to_terminate_is_reported_once_whatever_is_restated(engine):
+    terms = promise(uptime(termination=(Termination(1, 1, Decimal(95)),)))
+    here = Installation(engine, publish(terms), started())
+    longer = correction(here, 50)
+    here.publish(correction(here, 48))
+    assert here.alerts() == []
+    (alert,) = here.alerts(21 * 24 * 60)
+    assert alert.title == "Right to terminate: A-1"
+    assert words(alert).startswith("A-1 (S-1): Uptime was below 95% in November 2026.")
+    here.publish(longer)
+    here.start()
+    assert here.alerts(60) == []

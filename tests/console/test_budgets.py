@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 from playwright.sync_api import expect
 
+from services.status.figures.account_api import consequence_routes
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.routes import target_routes
@@ -21,6 +22,8 @@ from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
+from tests.figures.replicas import replica_of
+from tests.figures.reported_story import strict_november
 from tests.sla.story import started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage
 from tests.status.test_gauges import CHECKS, NOON, changed
@@ -79,6 +82,15 @@ def read(served, tmp_path):
         return " ".join(re.sub(r"<[^>]*>", " ", content).split())
 
     return read
+
+
+def test_a_customers_page_has_the_right_to_terminate_and_what_earned_nothing(read, served, answers):
+    story = strict_november()
+    served.api.include_router(consequence_routes(replica_of(story), lambda: story.now))
+    answers["subscriptions"] = [SUBSCRIPTION | {"account": "A-1", "subscription": "S-1"}]
+    words = read("/customers/A-1")
+    assert "in 2 of 3 consecutive periods. Nothing is cancelled automatically." in words
+    assert "No credit for the uptime in November 2026" in words
 
 
 def ticket(name, severity, status):

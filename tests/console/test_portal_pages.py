@@ -33,6 +33,7 @@ from tests.console.portal_services import (
 )
 from tests.console.test_invoices import others_away
 from tests.figures.replicas import replica_of
+from tests.figures.reported_story import strict_november
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
 from tests.sla.support_story import answered, opened
@@ -119,6 +120,16 @@ def test_a_late_response_is_not_rounded_down_to_its_deadline(services, read):
     story.at("2026-12-01 12:25").record(answered("2026-12-01 12:25", "T-000001"))
     with figures_of(story, services.clock):
         assert "Answered after 4 h 25 min · Due: 1 Dec 2026, 12:00 Late" in read("/")
+
+
+def test_a_month_explains_its_downtime_its_missing_credit_and_the_right_to_terminate(services, read):
+    with figures_of(strict_november(), services.clock):
+        words = read("/months/2026-11")
+        assert "Days outside the subscription count as available." in read("/months/2026-10")
+    assert "Failed requests account for 1 h of the downtime." in words
+    assert "below the promised level in October 2026 and November 2026" in words
+    assert "No credit for the uptime in November 2026: the SLA’s cap" in words
+    assert "Resolved late (due 2 Nov 2026" in words
 
 
 def test_a_late_fact_shows_in_its_month_and_in_the_month_that_it_was_recorded(services, read):

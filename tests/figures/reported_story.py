@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from datetime import date
+from decimal import Decimal
+
+from msgspec.structs import replace
 
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report import CustomerPage, read_report
 from services.sla.figures.report_store import ReportStore
-from tests.sla.story import Story
+from shared import events
+from shared.terms.model import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
+from tests.sla.other_terms import promise, subscribed, uptime
+from tests.sla.story import Story, instant, state
+from tests.sla.support_story import answered, opened
 
 
 class Reported:
@@ -27,3 +34,23 @@ class Reported:
     def report(self, first=None, last=None, account=None, **page):
         first, last = (month and date.fromisoformat(f"{month}-01") for month in (first, last))
         return read_report(self.follow().store, self.story.now, first, last, account, CustomerPage(**page))
+
+
+def strict_november():
+    """Failed requests breach October and November, when a late response has already used the cap."""
+    support = replace(
+        BUILT_IN.support, late_credit=LateCredit(Decimal(10)), resolution=BUILT_IN.support.first_response
+    )
+    promised = uptime(measure="requests", whole_period=True, termination=(Termination(2, 3),))
+    credits = CreditTerms("price", caps=(Cap("period", Decimal(10)),))
+    story = subscribed(promise(promised, support=support, credits=credits), "2026-10-05")
+    story.record(state(story.now, "up"))
+    story.at("2026-11-02 09:00").record(opened(story.now))
+    story.at("2026-11-03 09:00").record(
+        answered(story.now), events.TicketClosed("A-1", "T-1", instant(story.now))
+    )
+    story.record(
+        events.RequestsCounted("app", instant("2026-10-31 20:00"), instant("2026-11-01 04:00"), 8, 2)
+    )
+    story.observe("2026-11-03 09:00", "2026-12-01 06:00")
+    return story

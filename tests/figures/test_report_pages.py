@@ -23,7 +23,7 @@ from shared.locales.locale import LANGUAGES
 from tests.billing.helper import billing_database
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
-from tests.figures.reported_story import Reported
+from tests.figures.reported_story import Reported, strict_november
 from tests.sla.story import Story, close_month, november, started
 from tests.sla.support_story import answered, logged, opened, subscribed
 from tests.status.served_routes import serve_status
@@ -180,3 +180,14 @@ def test_every_mark_lies_within_its_chart(lowest):
         heights = [y for one in chart.columns for y in one[2:6] if y is not None]
         assert 0 <= min(heights) < max(heights) <= 100
         assert (chart.ticks[0][0], chart.ticks[-1][0], len(chart.ticks) <= 6) == (0, 100, True)
+
+
+def test_late_credits_resolutions_and_rights_to_terminate_come_last(console):
+    with serve_status(routes_of(Reported(strict_november()))):
+        head, *_, last = run("--csv").stdout.splitlines()
+        table, page = " ".join(run().stdout.split()), " ".join(console.get("/reports").text.split())
+    assert head.endswith("resolutions_late,resolutions_unanswered,resolutions_waiting,late_credits_CHF")
+    assert last.endswith(",1,0,1,0,0,300.00")
+    assert "0 of 1 0 of 1 CHF 300.00 1 total" in table
+    for words in ("Rights to terminate: 1", "CHF 300.00 for late responses", "Resolved on time"):
+        assert words in page

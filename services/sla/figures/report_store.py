@@ -159,7 +159,7 @@ def _urgency(tally: Tally) -> int:
     late = tally.count_responses("late") + tally.count_responses("missed")
     late += tally.resolutions.get("late", 0) + tally.resolutions.get("missed", 0)
     urgency = 0
-    for count in (tally.periods_missed, late, tally.years_exceeded, tally.down_ms):
+    for count in (tally.termination_rights, tally.periods_missed, late, tally.years_exceeded, tally.down_ms):
         urgency = (urgency + count) << 64
     return urgency + 1
 

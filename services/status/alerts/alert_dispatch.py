@@ -32,6 +32,7 @@ from services.status.alerts.pacing import is_held_back, note_sent
 from services.status.alerts.quarantine_alerts import QuarantineWatch
 from services.status.alerts.recent_outages import TargetOutages, find_recent_outages
 from services.status.alerts.target_alerts import find_target_alerts
+from services.status.alerts.termination_alerts import TerminationWatch
 from services.status.alerts.ticket_alerts import find_ticket_alerts
 from services.status.alerts.ticket_events import UrgentTicket
 from services.status.history.projection import PageProjection
@@ -64,6 +65,7 @@ class AlertDispatcher:
         self._engine, self._projection, self._clock = engine, projection, clock
         self._replica, self._budgets, self._console_url = replica, budgets, console_url
         self._budget_watch = BudgetWatch(replica, budgets)
+        self._termination_watch = TerminationWatch(replica)
         self.quarantine = QuarantineWatch()
         self._checkpoints: Checkpoints = {}
 
@@ -99,9 +101,8 @@ class AlertDispatcher:
                     await asyncio.sleep(0)
         except Exception as error:  # tickets need none of it
             log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
-        if targets or state.journal.urgent_tickets or self.quarantine.waiting:
-            tickets = dict(state.journal.urgent_tickets)
-            await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
+        tickets = dict(state.journal.urgent_tickets)
+        await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
 
     def _events_read(self) -> int:
         state = self._projection.state
@@ -117,6 +118,7 @@ class AlertDispatcher:
             "quarantine": partial(self.quarantine.find_alerts, now),
             "budget": partial(self._budget_watch.find_alerts, targets, now),
             "outage": partial(find_outage_alerts, targets, self._budgets, now),
+            "termination": partial(self._termination_watch.find_alerts, now),
         }
         for kind, find in finders.items():
             try:

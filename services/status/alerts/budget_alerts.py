@@ -2,7 +2,7 @@
 
 Only an outage that probes have just measured is a cause. So a budget is compared with what it was before
 that outage, and once all budgets have counted an outage it causes nothing any more: not for customers or
-downtime that are imported later, either.
+downtime that are imported later, either. Requests that failed lately are a cause, too, without any outage.
 """
 
 from __future__ import annotations
@@ -27,11 +27,13 @@ from services.status.alerts.checkpoints import (
 )
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
-from shared.time import MINUTE
+from shared.time import DAY, MINUTE
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE
 """The budgets follow the replica within seconds."""
+_REQUESTS_RECENT_MS = 2 * DAY
+"""Long enough for a whole day's count that is published on the next day."""
 _NEVER_ALERTED = BudgetAlerted("", 0, 0)
 
 Affected = list[tuple[BudgetGroup, Payer]]
@@ -49,8 +51,6 @@ class BudgetWatch:
     ) -> Iterator[Finding]:
         """One for each threshold; a budget that has crossed both is in the higher. Raises Unavailable."""
         uncounted = {one.target: outages for one in targets if (outages := _uncounted(one, checkpoints))}
-        if not uncounted:
-            return
         findings = list(_find_crossings(self._budgets.groups(), uncounted, now, checkpoints))
         yield from findings
         # An alert that is held back still needs its outage.
@@ -89,11 +89,13 @@ def _find_crossings(
 ) -> Iterator[Finding]:
     crossed: dict[int, Affected] = {}
     causes: dict[int, dict[str, int]] = {}
+    recent = now - _REQUESTS_RECENT_MS
     for group in groups:
         budget = group.time_budget
         if not (percent := _threshold(budget, budget.used_ms)):
             continue
         starts = {name: uncounted[name][0].starts_at for name, _ in group.used_by if name in uncounted}
+        starts |= {name: recent for name, at in (group.failed_at or {}).items() if at > recent}
         since = max(min(starts.values(), default=now), first_start(checkpoints))
         if not starts or percent <= _threshold(budget, total_ms(clip(budget.present.down_spans, 0, since))):
             continue

@@ -1,6 +1,6 @@
 """Alerts about ongoing outages that have lasted three quarters of the time after which they earn a credit.
 
-Terms have such a time as `outage.longer_than_hours`, or as `longer_than_minutes` of the rule `per-day`.
+Terms have such a time in the section `outage`, or as `longer_than_minutes` of the rule `per-day`.
 """
 
 from __future__ import annotations
@@ -57,8 +57,8 @@ def find_outage_alerts(
                 for payer in group.payers
                 if checkpoint_of(checkpoints, threshold.cause, payer.subscription, Reached(0)).at
                 < budget.outage[0][0]
-                # Under `per-day` a second outage on one date costs nothing more.
-                and (threshold.is_own or _credit(threshold, group, payer))
+                # Under `per-day` a second outage on one date costs nothing more, nor does any beyond a cap.
+                and ((threshold.is_own and not payer.is_limited) or _credit(threshold, group, payer))
             ]
     if affected:
         reached = {(each.cause, payer.subscription): Reached(now) for each, _, payer in affected}
@@ -68,7 +68,7 @@ def find_outage_alerts(
 
 def _near_threshold(budget: TimeBudget) -> _Threshold | None:
     """The first threshold that the outage is near. Under `per-day` only one that earns a credit: where the
-    period is missed by then."""
+    period is missed by then, or with `even_if_met`."""
     thresholds = []
     if isinstance(rule := budget.promise.credit, PerDay) and budget.next_step is not None:
         thresholds.append(_Threshold(rule.longer_than_minutes * MINUTE, budget.next_step.until, is_own=False))

@@ -19,6 +19,7 @@ from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOpti
 from services.status.tables import webhook_calls, webhooks
 from shared.alerts.wording import alert_locale, describe_alert
 from shared.clock import Clock
+from shared.contracts.status.alerts import LISTED_ON_REQUEST
 from shared.contracts.status.webhooks import WebhookCallResponse, WebhookResponse
 from shared.contracts.support.staff_alerts import StaffAlert
 from shared.errors import NotFound
@@ -133,7 +134,7 @@ def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: st
     """Queues a call to each webhook that has asked for such alerts, in the caller's transaction."""
     key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
     for hook in connection.execute(_ACTIVE).all():
-        if hook.format == "json" and alert.about.type in ("iban.changed", "ticket.quarantined"):
+        if hook.format == "json" and alert.about.type in LISTED_ON_REQUEST:
             continue  # a program gets only the types that it has asked for
         if alert.is_among(hook.alerts or ()):
             text = describe_alert(alert, hook.language)

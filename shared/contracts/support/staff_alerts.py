@@ -12,6 +12,7 @@ from shared.contracts.answer import Field
 from shared.contracts.billing.seller import IbanChange
 from shared.contracts.fields import Money, Time
 from shared.contracts.reading import ReadWith, read
+from shared.contracts.status.account_month import TerminationRight
 from shared.contracts.status.figures import Figures
 from shared.contracts.support.inbox import QuarantinedAccount
 
@@ -121,6 +122,19 @@ class OutagesNearCredit(Figures):
     at_stake: list[CreditSum] = Field(description="The outages' own credits")
 
 
+class AlertedRight(Figures):
+    account: str
+    subscription: str
+    right: TerminationRight
+
+
+class TerminationRightsGained(Figures):
+    type: Literal["budget.may_terminate"] = "budget.may_terminate"
+    customers: int
+    count: int
+    subscriptions: list[AlertedRight] = Field(min_length=1)
+
+
 class IbanChanged(IbanChange):
     """Goes to all people who get any alerts."""
 
@@ -141,6 +155,7 @@ AlertSubject = (
     | IbanChanged
     | TrialAlert
     | EmailsQuarantined
+    | TerminationRightsGained
 )
 
 

@@ -1,0 +1,63 @@
+"""Alerts about customers who have gained the right to terminate, once for each period that gives it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from services.sla.figures.consequences import recent_months, termination_right
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.history import History
+from services.status.alerts.checkpoints import Checkpoints, Finding, Reached
+from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
+from shared.events import EmittedEvent, MonthClosed
+
+
+class TerminationWatch:
+    """Reads all subscriptions only after a start, and after a month was closed with such a right."""
+
+    def __init__(self, replica: JournalReplica) -> None:
+        self._replica = replica
+        self._settled: int | None = None
+        """The replica's generation, while all its rights are known to be alerted."""
+        replica.listen(self._note_entry)
+
+    def _note_entry(self, _history: History, _entry: object, emitted: Sequence[EmittedEvent]) -> None:
+        if any(isinstance(one, MonthClosed) and one.may_terminate for one in emitted):
+            self._settled = None
+
+    def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
+        """One for all subscriptions, with the latest right of each. Raises Unavailable."""
+        if self._settled == self._replica.generation:
+            return
+        with self._replica.reading() as histories:
+            if not (gained := dict(_find_new_rights(histories.values(), now, checkpoints))):
+                self._settled = self._replica.generation
+                return
+        latest = {(one.account, one.subscription): one for one in gained.values()}
+        about = TerminationRightsGained(
+            customers=len({account for account, _ in latest}),
+            count=len(latest),
+            subscriptions=[latest[ids] for ids in sorted(latest)[:MAX_LISTED]],
+        )
+        yield Finding(dict.fromkeys(gained, Reached(now)), about.type, lambda: about)
+
+
+def _find_new_rights(
+    histories: Iterable[History], now: int, checkpoints: Checkpoints
+) -> Iterator[tuple[tuple[str, str], AlertedRight]]:
+    """The recent rights of subscriptions that have not ended, each with the key of its checkpoint."""
+    for history in histories:
+        months = recent_months(now, history.terms.zone)
+        for name, subscription in history.subscriptions.items():
+            for month, closed in subscription.months.items():
+                if not closed.figures.may_terminate or month not in months:
+                    continue
+                key = "termination", f"{name}/{month}"
+                view = SubscriptionView(subscription, history.targets, history.terms)
+                if (
+                    key not in checkpoints
+                    and now < view.window_end
+                    and (right := termination_right(view, month))
+                ):
+                    yield key, AlertedRight(account=subscription.account, subscription=name, right=right)
