@@ -35,7 +35,7 @@ def describe_terms(
         blocks["uptime_credit"] = credits.describe_uptime_credit(locale, own.uptime, own.outage)
         if own.outage is not None:
             blocks["outage_credit"] = credits.describe_outage_credit(locale, own.outage)
-    late_credit = own.support and own.support.late_credit
+    late_credit = own.support.late_credit if own.support else None
     of_support: dict[SectionKey, Iterable[Block]] = {}
     if own.support is not None:
         of_support["support"] = support.describe_support(
