@@ -83,7 +83,7 @@ class TermsUse(Struct, frozen=True):
 
     quarters: bool
     maintenance_limit: bool
-    weekly_limit: bool = False
+    limit_periods: frozenset[str] = frozenset()
     windows: frozenset[Week] = frozenset()
     requests: bool = False
     termination: bool = False
@@ -193,7 +193,7 @@ def _find_uses(versions: TermsVersions) -> TermsUse:
     return TermsUse(
         quarters=any(uptime.period == "quarter" for uptime in promises),
         maintenance_limit=bool(limits),
-        weekly_limit="week" in limits,
+        limit_periods=frozenset(limits),
         windows=frozenset(uptime.maintenance.windows for uptime in promises if uptime.maintenance.windows),
         requests=any(uptime.measure == "requests" for uptime in promises),
         termination=any(uptime.termination for uptime in promises),
@@ -240,10 +240,11 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
     if not any(state in _BEYOND_LIMIT for _, _, state in spans):
         return spans
     start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
-    # A week can begin in the year before.
-    year = calendar.local_date(start - (8 * DAY if view.uses.weekly_limit else 0), view.zone).year
-    new_year = calendar.day_start(date(year, 1, 1), view.zone)
-    for begins, ends, state in availability_without_limit(view, new_year, start):
+    first = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
+    if "week" in (periods := view.uses.limit_periods):
+        # A week lies across the end of a year, so among other limits it links each year to the one before.
+        first = start - 8 * DAY if len(periods) == 1 else view.window_start
+    for begins, ends, state in availability_without_limit(view, first, start):
         if state in _BEYOND_LIMIT:
             budget.use(begins, ends)
     limited: list[Span] = []

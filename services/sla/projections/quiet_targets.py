@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.standing_windows import time_in_windows
-from services.sla.projections.timeline import NEVER, steady_until
+from services.sla.projections.timeline import NEVER, Timeline, steady_until
 from services.sla.projections.timeline_store import TargetGroup, TimelineStore
 from services.sla.projections.uptime import closed_until
 from shared import calendar
@@ -68,16 +68,13 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
     was not observed yet.
     """
     timeline = view.timeline(target)
-    until = steady_until(timeline, now)
+    until = _steady_until(view, timeline, now)
     if until <= now:
         return now
     if view.window_end <= timeline.through:
         return NEVER
     if view.window_end <= now or (closed_until(view) or -NEVER) > timeline.through:
         return now
-    weeks = view.uses.windows
-    if weeks and time_in_windows(weeks, timeline.through - 1, timeline.through, view.zone):
-        return now  # an outage that ended in a standing window is concluded after it
     targets = view.subscription.targets
     index = max(bisect_right(targets.days, calendar.local_date(now, view.zone)) - 1, 0)
     if index and calendar.day_start(targets.days[index], view.zone) >= timeline.through:
@@ -88,5 +85,12 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
     if others and target in targets.values[index]:
         if timeline.states[-1] == "down":
             return now  # further downtime can join outages of the others
-        until = min(until, *(steady_until(view.timeline(name), now) for name in others))
+        until = min(until, *(_steady_until(view, view.timeline(name), now) for name in others))
     return min(until, view.subscription.uptime_due or NEVER)
+
+
+def _steady_until(view: SubscriptionView, timeline: Timeline, now: int) -> int:
+    until, weeks = steady_until(timeline, now), view.uses.windows
+    if until > now and weeks and time_in_windows(weeks, timeline.through - 1, timeline.through, view.zone):
+        return now  # an outage that ended in a standing window is concluded after it
+    return until

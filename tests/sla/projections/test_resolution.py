@@ -98,3 +98,9 @@ def test_deadlines_come_and_go_with_the_severity():
 def test_a_next_business_day_needs_business_hours():
     support = hours(week=Week(), first_response=table("nbd", None, None, None))
     assert "extend the support hours" in reasons(subscribed(promise(support=support)).emitted)[0]
+
+
+def test_the_next_business_day_is_at_risk_only_once_the_whole_percentage_has_passed():
+    story = ticket("limited").at("2026-11-20 16:00:00.001")
+    (due,) = story.record(severity("serious", story.now))
+    assert due.at_risk_at == instant("2026-11-23 14:30:00.001")
