@@ -3,8 +3,8 @@
     emitted_events(lines) -> [{"type": "MonthClosed", ...}, ...]
 
 Takes the lines of a replay file as dicts. Leaves out what only the product can know: the `calculation` of a
-credit but for its `plan`, `claim` and `at_end`, the `reason` of a rejection, and the `digest` of a journal
-position.
+credit but for its `plan`, `claim`, `at_end` and `uncapped`, the `reason` of a rejection, and the `digest` of
+a journal position.
 
 Where the published promise leaves something open or can be read in two ways, this model reads:
 
@@ -110,6 +110,10 @@ Plans, quarters, minimum, step and limit
     which the outage ended. Plan and conditions go with a revision that has a total. Other rules for its
     claim or its end cause one, with the amount 0.
 41. A late response is late by the time on the clock of the severity that gave the due.
+Caps, late credits and resolution
+42. Late credits follow the other credits, by deadline. Where any terms have caps, decreases come first, and
+    otherwise the order is that of the caps. Of the timers of one instant, those of resolutions come last.
+43. A miss counts towards `after` at once, also while the ticket is unanswered and its month is open.
 """
 
 from collections.abc import Iterable

@@ -36,16 +36,16 @@ def v3_history(seed: int) -> list[Line]:
         start["currency"] = rng.choice(("CHF", "EUR"))
         if not -40 < (date.fromisoformat(start["starts_on"]) - builder.opens).days < 20 * builder.months:
             start["starts_on"] = (builder.opens - timedelta(days=rng.choice((0, 1, 17)))).isoformat()
-    for _ in range(rng.choice((0, 2, 4))):
+    for _ in range(rng.choice((1, 2, 4))):
         _counts(builder)
     for _ in range(rng.choice((0, 1, 2))):
         _outage_at_a_window(builder, rng.choice(starts))
     for burst in range(rng.choice((0, 1, 2, 3))):
-        start, received = rng.choice(starts), builder.instant()
-        for number in range(rng.choice((1, 2, 3))):
-            _ticket(
-                builder, start, f"R-{number}/{burst}", received + rng.choice((0, 0, -HOUR, DAY, -2 * DAY))
-            )
+        start = rng.choice(starts)
+        known = next(at for at, event in builder.recorded if event is start)
+        received = max(builder.instant(), known, builder.day_start(date.fromisoformat(start["starts_on"])))
+        for number in range(rng.choice((1, 2, 4))):
+            _ticket(builder, start, f"R-{number}/{burst}", received + rng.choice((0, 0, HOUR, DAY, 2 * DAY)))
     builder.recorded = [(min(at, builder.end + 45 * DAY), event) for at, event in builder.recorded]
     return builder.lines(ALL_LINES)
 
