@@ -276,8 +276,9 @@ RULES = {
         (
             *("services/sla/", "shared/terms/rules.py", "shared/terms/model.py"),
             "shared/terms/wording/",  # it only converts units
-            # Warnings about a draft, which judge no customer's month.
+            # Checks of a draft, which judge no customer's month.
             *("shared/terms/drafts/traps.py", "shared/terms/drafts/example_credits.py"),
+            "shared/terms/drafts/contradictions.py",
         ),
         (
             "allowed = ms * (100 - uptime.target_percent) / 100",
