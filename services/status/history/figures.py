@@ -67,6 +67,17 @@ def first_month_changed(view: SubscriptionView, day: date) -> date:
     return max(first, calendar.quarter_of(month)) if changes_earlier_months(view.terms) else month
 
 
+def without_old_counts(view: SubscriptionView, month: date) -> SubscriptionView:
+    """The view with only the counts of requests that `month` and later months depend on. The month before is
+    among them, because a week of maintenance can begin there."""
+    since = month_bounds(view, calendar.add_months(first_month_needed(view.terms, month), -1))[0]
+    recent = {
+        name: replace(timeline, counts=[one for one in timeline.counts if one.ends_at > since])
+        for name, timeline in view.targets.items()
+    }
+    return replace(view, targets=recent, cache={})
+
+
 def without_windows(view: SubscriptionView) -> SubscriptionView:
     """The view as if no terms had standing windows."""
     return replace(view, cache={TermsUse: replace(view.uses, windows=frozenset())})
