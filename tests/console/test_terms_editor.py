@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from services.console.pages.renderer import read_locale
-from services.console.screens.terms.findings import describe_warnings
+from services.console.screens.terms.findings import describe_warnings, group_warnings
 from services.console.screens.terms.wording import describe_value, find_label
 from shared.contracts.client import STATUS
 from shared.events import TermsPublishedV2
@@ -22,7 +22,22 @@ from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.shapes import SHAPES
 from shared.terms.drafts.traps import find_traps
-from shared.terms.model import BUILT_IN, Claim, Exact, MaintenanceLimit, PerDay, Plan, Tier, Tiers
+from shared.terms.model import (
+    BUILT_IN,
+    Allowances,
+    Claim,
+    Exact,
+    FirstResponseTerms,
+    LateCredit,
+    MaintenanceLimit,
+    PerDay,
+    Plan,
+    RepeatedMisses,
+    Termination,
+    Tier,
+    Tiers,
+    Week,
+)
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.random_terms import random_terms
 from tests.plans import with_plans
@@ -39,7 +54,7 @@ def press(page, name):
 def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, tmp_path):
     with serve_terms(tmp_path) as published, signed_in(browser, start_console(), "Olga") as page:
         page.goto("/terms/new")
-        page.get_by_role("link", name="Credit tiers").click()
+        page.get_by_role("link", name="SaaS").click()
         expect(page.get_by_label("Longer than (hours)")).to_be_hidden()
         expect(page.get_by_label("Multiplier").first).to_be_hidden()
         page.get_by_label("Time zone", exact=True).fill("tokyo")
@@ -59,7 +74,7 @@ def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, t
         expect(page.locator("#field-zone-error")).to_contain_text("Did you mean Asia/Tokyo?")
         page.get_by_role("combobox", name="Long outages").select_option("not promised")
         page.get_by_role("combobox", name="Support", exact=True).select_option("different")
-        page.get_by_label("Down, Cloud").fill("30")
+        page.get_by_role("textbox", name="Down, Cloud").fill("30")
         page.locator("[name=cloud-down-unit]").select_option("minutes")
         page.locator("#more-support summary").click()
         page.get_by_role("checkbox", name="Down").check()
@@ -88,7 +103,42 @@ def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, t
         assert (free.support.first_response.cloud.down, free.support.always_open) == ("30m", ("down",))
         page.goto("/terms/new")
         expect(page.get_by_text("Time zone: Asia/Tokyo")).to_be_visible()
-        expect(page.get_by_role("link", name="Credit tiers")).to_have_count(0)
+        expect(page.get_by_role("link", name="SaaS")).to_have_count(0)
+
+
+def test_a_vendor_adds_rare_promises_and_its_plan_follows_the_base(browser, start_console, tmp_path):
+    with serve_terms(tmp_path) as published, signed_in(browser, start_console(), "Olga") as page:
+        page.goto("/terms/new?shape=plans")
+        page.get_by_label("Did the built-in terms apply").select_option("yes")
+        page.get_by_role("textbox", name="Monday").fill("9-18")
+        page.get_by_label("Holidays", exact=True).fill("\n".join(f"2099-01-0{n}" for n in range(1, 8)))
+        page.locator("[name=cloud-limited-unit]").select_option("no deadline")
+        page.locator("#more-support summary").click()
+        expect(page.locator("[name=late_fee]")).to_be_hidden()
+        page.get_by_role("checkbox", name="Credit for late responses").check()
+        page.locator("[name=late_fee]").fill("2")
+        press(page, "Add a cap")
+        page.locator("[name=cap_fee-2]").fill("100")
+        press(page, "enterprise")
+        expect(page.locator("#has-caps-error")).to_be_visible()
+        page.locator("[name=cap_per-2]").select_option("per billing period")
+        press(page, "enterprise")
+        expect(page.get_by_label("Holidays: same as base terms")).to_be_checked()
+        expect(page.get_by_text("Monday 09:00–18:00; Tuesday to Friday 08:00–17:00")).to_be_visible()
+        press(page, "Review changes")
+        changes = page.locator("[aria-labelledby=changes]")
+        expect(changes.get_by_text("Base terms and plan ‘enterprise’ · Holidays")).to_be_visible()
+        expect(changes.get_by_role("row", name="Monday")).to_have_count(1)
+        expect(changes.get_by_text("3 January 2099")).to_be_hidden()
+        press(page, "Publish")
+        page.goto(f"/terms/versions/{published[0].version}")
+        for fact in (
+            "2% of the fee for each late response",
+            "100% of the fee per billing period",
+            "no deadline",
+        ):
+            expect(page.get_by_text(fact)).to_be_visible()
+        assert len(published[0].terms.for_plan("enterprise").support.holidays) == 7
 
 
 def test_every_field_comes_back_from_the_browser_as_it_was_published(browser, start_console, tmp_path):
@@ -110,7 +160,18 @@ def test_every_field_comes_back_from_the_browser_as_it_was_published(browser, st
         ),
         "credits": replace(BUILT_IN.credits, fee="twelfth", claim=Claim(0), at_end="forfeited"),
     }
-    per_day = replace(uptime, credit=PerDay(5, Decimal(10)))
+    own["support"] = replace(
+        own["support"],
+        resolution=FirstResponseTerms(*[Allowances("8h", "16h", "nbd", None)] * 2),
+        late_credit=LateCredit(hours_of_fee=Decimal(24), after=RepeatedMisses(3, 30)),
+    )
+    own["quota"] = replace(BUILT_IN.quota, per_hour={"EUR": Decimal(1_100), "CHF": Decimal(900)})
+    per_day = replace(
+        uptime,
+        credit=PerDay(5, percent_of_fee=Decimal(10), even_if_met=True),
+        maintenance=replace(limited, windows=Week(sun=(("02:00", "04:00"),))),
+        termination=(Termination(2, 3), Termination(1, 1, Decimal(95))),
+    )
     plans = {'all "of" <it>': Plan(**own), "days": Plan(per_day, quota=None)}
     terms = replace(BUILT_IN, **own, plans=plans | {f"plan {n}": Plan(quota=None) for n in range(98)})
     with serve_terms(tmp_path) as published, signed_in(browser, start_console(), "Olga") as page:
@@ -187,3 +248,10 @@ def test_every_finding_is_translated_with_values_that_it_has(language):
     for code, english in (CONTRADICTIONS | TRAPS).items():
         if code not in ("tier_with_both_amounts", "tier_without_amount"):  # a row of the form has one amount
             assert names(texts[f"finding_{code}"]) <= names(english), code
+
+
+def test_a_warning_stands_once_with_all_the_plans_that_it_is_about():
+    uptime = replace(BUILT_IN.uptime, target_percent=Decimal(0))
+    terms = replace(BUILT_IN, uptime=uptime, plans=dict.fromkeys("ab", Plan(uptime, quota=None)))
+    [[warning]] = group_warnings(find_traps(terms), read_locale("en", "terms"))
+    assert warning.startswith("Base terms and plans ‘a’, ‘b’ · Uptime commitment (%): ")

@@ -11,10 +11,11 @@ import pytest
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.terms.controls import CONTROLS
-from services.console.screens.terms.findings import show_mistakes
+from services.console.screens.terms.findings import check_open_part, show_mistakes
 from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from shared.terms.drafts.draft_json import Mistake
+from shared.terms.drafts.shapes import SHAPES
 from shared.terms.model import BUILT_IN, Terms
 from tests.console.random_terms import random_terms
 
@@ -173,3 +174,56 @@ def test_no_two_inputs_have_the_same_name():
         return [name for one in controls.values() for name in names(one.parts) or [one.name]]
 
     assert sorted(names(CONTROLS)) == sorted(set(names(CONTROLS)))
+
+
+def test_a_credit_per_day_without_a_unit_is_in_hours_as_in_the_released_form():
+    typed = {"uptime_rule": "per-day", "uptime_longer_than_minutes": "5", "uptime_hours_of_fee": "24"}
+    found, errors = read(write_fields(terms()) | typed)
+    assert (found["uptime"]["credit"]["hours_of_fee"], errors) == ("24", {})
+
+
+@pytest.mark.parametrize(
+    ("typed", "field"),
+    [
+        ("has-windows=on window_sun=2-4", "has-windows"),
+        ("has-termination=on termination_missed-2=3 termination_of-2=2", "termination_missed-2"),
+        ("measure=requests", "measure"),
+        ("always_open-down=on cloud-down-unit=nbd", "cloud-down"),
+        ("has-late_credit=on", "late_fee"),
+        (
+            "has-late_credit=on late_fee=2 late_every_minutes=5 has-late_after=on late_missed=2 late_days=9",
+            "has-late_after",
+        ),
+        ("has-caps=on cap_per-1=term cap_fee-1=5 cap_per-2=term cap_fee-2=6", "has-caps"),
+        (
+            "has-per_hour=on quota_currency-1=€ quota_amount-1=5 quota_currency-2=eur quota_amount-2=6",
+            "quota_currency-2",
+        ),
+    ],
+)
+def test_a_contradiction_stands_at_its_field_in_the_persons_language(typed, field):
+    fields = write_fields(terms()) | dict(one.split("=") for one in typed.split())
+    messages = set()
+    for language in ("en", "de"):
+        form = Form(fields, locale := read_locale(language, "terms"))
+        check_open_part(form, locale)
+        assert list(form.errors) == [field]
+        messages.add(form.errors[field])
+    assert len(messages) == 2
+
+
+def test_a_plan_follows_the_hours_and_holidays_of_the_base_until_it_has_its_own():
+    def support(fields, plan):
+        return msgspec.convert(read(fields)[0], Terms).for_plan(plan).support
+
+    typed = {"mon": "9-18", "holidays": "2027-12-25", "support_zone": "UTC", "business_day_hours": "8"}
+    fields = press(write_fields(as_api_has(SHAPES["plans"])), "open-2", **typed).values
+    for key in ("week", "holidays", "zone", "business_day_minutes"):
+        assert getattr(support(fields, "enterprise"), key) == getattr(support(fields, None), key)
+
+    del fields["follows-week"]
+    fields = press(fields, "base", plan_name="gold").values
+    fields = press(press(fields, "open-1").values, "remove_plan").values
+    gold = support(fields | {"mon": "7-16", "holidays": "", "support_zone": ""}, "gold")
+    assert (gold.week.mon, gold.holidays, gold.zone) == ((("09:00", "18:00"),), (), None)
+    assert support(fields | {"has-support": "none"}, "gold") == support(fields, "gold")

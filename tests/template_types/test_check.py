@@ -26,6 +26,7 @@ PLACES = {
     "with": "{% with row = by_id.get(a) %}{{ row.FIELD }}{% endwith %}",
     "macro": "{% import 'FIELD/macros' as parts %}{{ parts.show() }}{{ parts.show(row=one) }}",
     "call": "{% import 'FIELD/macros' as ui %}{% call(row) ui.each(rows) %}{{ row.FIELD }}{% endcall %}",
+    "recursion": "{% macro show(row) %}{{ show(row) }}{{ row.FIELD }}{% endmacro %}{{ show(one) }}",
     "include": "{% for row in rows %}{% include 'FIELD/part' %}{% endfor %}",
     "block": "{% extends 'FIELD/layout' %}{% block content %}{{ row.FIELD }}{% endblock %}",
     "filters": "{{ (rows[1:] | select | reverse | list | first).FIELD }}",

@@ -60,6 +60,7 @@ class Translator:
         self.template, self.number = page, 1
         self._sources, self._depth = sources, 0
         self._lines: list[Line] = []
+        self._calls: list[int] = []
         self._blocks: dict[str, tuple[str, nodes.Block]] = {}
         self._declared: dict[str, str] = {}
         self._scope: Scope = ChainMap(
@@ -298,6 +299,8 @@ class Translator:
                 self._emit(f"reveal_type({callee.removesuffix('.get')})", f"[{positional[0]}]")
             pairs = (f"{key if _is_name(key) else key + '_'}={value}" for key, value in named.items())
             return f"{callee}({', '.join([*positional, *pairs])})"
+        if isinstance(callee.node, nodes.Macro) and not caller and id(callee.node) in self._calls:
+            return f"text({', '.join([*positional, *named.values()])})"  # a recursive macro is checked once
         names = [one.name for one in callee.node.args]
         given = dict(zip(names, positional, strict=False)) | named
         defaults = dict(zip(reversed(names), reversed(callee.node.defaults), strict=False))
@@ -307,7 +310,9 @@ class Translator:
             if caller:
                 scope["caller"] = caller
             self.template = callee.template
+            self._calls.append(id(callee.node))
             self._run(callee.node.body)
+            self._calls.pop()
         return "text()"
 
     def _filter(self, node: nodes.Filter) -> str:

@@ -20,6 +20,7 @@ _UNUSED_PRICE = str(BUILT_IN_QUOTA.chf_per_hour)
 """The event requires `chf_per_hour` even where `per_hour` replaces it."""
 _FOLLOWED = {"week": ("zone", "business_day_minutes"), "holidays": ()}
 """The fields of `support` in which a plan follows the base, each with those that go with it."""
+FOLLOWABLE_KEYS = [one for key, others in _FOLLOWED.items() for one in (key, *others)]
 
 
 def expand_shorthand(terms: Any) -> tuple[Any, list[Finding]]:
@@ -65,14 +66,18 @@ def _with_price(sections: Any) -> Any:
     return sections
 
 
+def list_followed(support: dict[str, Any], base: dict[str, Any]) -> list[str]:
+    """The keys in which a plan's `support` counts as following that of the `base`."""
+    groups = ((key, *others) for key, others in _FOLLOWED.items() if support[key] == base[key])
+    return [key for keys in groups for key in keys if support.get(key) == base.get(key)]
+
+
 def use_shorthand(terms: dict[str, Any]) -> None:
     """Shortens complete `terms` in place, so that editing the base's hours or holidays reaches every plan
     that has the same."""
     plans, base = terms.get("plans", {}).values(), terms["support"]
     for support in filter(None, (plan.get("support") for plan in plans if base)):
-        for key, others in _FOLLOWED.items():
-            if support[key] == base[key]:
-                support.update({one: BASE for one in (key, *others) if support.get(one) == base.get(one)})
+        support.update(dict.fromkeys(list_followed(support, base), BASE))
     for quota in filter(None, (one.get("quota") for one in (terms, *plans))):
         if quota.get("per_hour") and quota["chf_per_hour"] == _UNUSED_PRICE:
             del quota["chf_per_hour"]

@@ -66,8 +66,6 @@ class Description(Struct, frozen=True):
     least_rows: int = 1
     describe: Callable[[Any, Locale], str] | None = None
     """The value, or one row of a list, in the console's words. Default: as its kind says."""
-    can_follow_base: bool = False
-    """Whether a plan with support of its own can still take this field from the base."""
 
 
 def _promise(title: str, if_null: str) -> Description:
@@ -319,13 +317,11 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "such as 08:00-12:00, 13:00-17:00, or closed",
             hint="hours_hint",
             heading="support_hours",
-            can_follow_base=True,
         ),
         "holidays": Description(
             kinds.HOLIDAYS,
             "a date each, with hours for a half day: 2027-12-24 08:00-12:00",
             hint="holidays_hint",
-            can_follow_base=True,
         ),
         "first_response": Description(
             kinds.ALLOWANCE_TABLE,
@@ -364,7 +360,6 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             input_name="support_zone",
             hint="support_zone_hint",
             heading="support_hours",
-            can_follow_base=True,
             words={None: "zone_of_terms"},
         ),
         "business_day_minutes": Description(
@@ -372,7 +367,6 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "the length of 1bd",
             input_name="business_day_hours",
             heading="fine_points",
-            can_follow_base=True,
         ),
         "at_risk_percent": Description(
             kinds.WHOLE_PERCENT,

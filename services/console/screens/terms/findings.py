@@ -106,6 +106,7 @@ def describe_finding(finding: Finding, locale: Locale) -> str:
     if f"finding_{finding.code}" not in locale.translations:
         return finding.message
     values = {name: _describe(name, value, locale) for name, value in finding.values.items()}
+    values.pop("key", None)  # names the field in a file; the console has its label
     return locale.text(f"finding_{finding.code}", **values)
 
 

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from msgspec.json import encode
-
 from services.console.screens.terms.controls import CONTROLS
+from shared.terms.drafts.shorthand import FOLLOWABLE_KEYS, list_followed
 
-FOLLOWABLE = {key: one for key, one in CONTROLS["support"].parts.items() if one.field.can_follow_base}
+FOLLOWABLE = {key: CONTROLS["support"].parts[key] for key in FOLLOWABLE_KEYS}
 
 Followed = dict[str, list[str]]
 """The keys of the followed fields, by plan."""
@@ -21,10 +20,7 @@ def find_followed(terms: dict[str, Any]) -> Followed:
     """The fields in which each plan equals the base. For a plan without support of its own, that is all."""
     base = terms.get("support")
     supports = {name: plan.get("support") or base for name, plan in terms.get("plans", {}).items()}
-    return {
-        name: [key for key in FOLLOWABLE if base and encode(own.get(key)) == encode(base.get(key))]
-        for name, own in supports.items()
-    }
+    return {name: list_followed(own, base) if base else [] for name, own in supports.items()}
 
 
 def follow_base(terms: dict[str, Any], followed: Followed) -> None:
