@@ -31,6 +31,7 @@ from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
+from tests.oracle.random_v3_histories import v3_history
 from tests.sla.story import (
     Story,
     announced,
@@ -265,11 +266,11 @@ def test_a_count_of_requests_is_late_unless_it_follows_its_interval():
     story = begun(
         replace(TERMS, outage=None, uptime=replace(TERMS.uptime, measure="requests", credit=Exact()))
     )
-    count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 08:06"), 10, 5)
-    story.at("2026-11-10 08:07").record(count)
+    count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 09:00"), 10, 5)
+    story.at("2026-11-10 09:07").record(count)
     assert late(finish(story)) == []
     story.at(LATER).record(replace(count, failed=0), replace(count, failed=11))
-    assert worded(story) == [("requests", "No downtime instead of 3 min.")]
+    assert worded(story) == [("requests", "No downtime instead of 30 min.")]
 
 
 def test_a_replay_file_says_which_states_are_not_the_probes():
@@ -303,7 +304,7 @@ def test_replay_says_when_it_was_recorded_and_what_it_did():
 def test_late_facts_lead_to_what_the_projection_has_published():
     compared = 0
     for random_history, seed in product(
-        [history, plan_history, support_history, plan_support_history], range(tries(12))
+        [history, plan_history, support_history, plan_support_history, v3_history], range(tries(12))
     ):
         projection, facts, results = SlaProjection(History()), Facts(), Results()
         lines = [json.dumps(line).encode() for line in random_history(seed)]
@@ -322,6 +323,8 @@ def test_late_facts_lead_to_what_the_projection_has_published():
         }.items():
             compared += 1
             if ticket:
+                resolution = true.tickets[ticket].resolution
+                assert last.resolution_missed_after == bool(resolution and resolution.missed), seed
                 assert last.missed_after == (response_outcome(true.tickets[ticket]) in ("late", "missed")), (
                     seed
                 )

@@ -1,5 +1,7 @@
 """Resolution deadlines and severities without a deadline, with the events of the real projection."""
 
+from decimal import Decimal
+
 import pytest
 from msgspec.structs import replace
 from sqlalchemy import select
@@ -14,7 +16,7 @@ from services.support.tickets.ticket_queries import read_ticket
 from shared import events
 from shared.database import write_transaction
 from shared.events.codec import decode_emitted_event, decode_event
-from shared.terms.model import BUILT_IN, Allowances, FirstResponseTerms
+from shared.terms.model import BUILT_IN, Allowances, FirstResponseTerms, LateCredit
 from shared.time import HOUR, MINUTE, Instant
 from shared.topics import DEADLINES
 from tests.sla.story import Story, started
@@ -26,6 +28,7 @@ from tests.support.test_plans import mark_all, worklist
 RESPONSE, RESOLUTION = Allowances("1h", None, None, None), Allowances("4h", "8h", None, None)
 SUPPORT = replace(
     BUILT_IN.support,
+    late_credit=LateCredit(hours_of_fee=Decimal(24)),
     always_open=("down", "serious"),
     first_response=FirstResponseTerms(RESPONSE, replace(RESPONSE, serious="2h", moderate="nbd")),
     resolution=FirstResponseTerms(RESOLUTION, RESOLUTION),
@@ -112,9 +115,10 @@ def test_a_severity_brings_deadlines_and_lifts_them(engine):
     assert desk.subjects() == ["Re"]
 
 
-def test_merging_and_moving_keep_the_deadline_and_the_verdict(engine):
+def test_merging_and_moving_keep_the_verdict_and_pay_a_late_credit_once(engine):
     desk = Desk(engine, "limited")
     desk.open_ticket()
+    desk.wait(2 * HOUR)
     desk.record(events.FirstResponseSent("A-1", "T-1", desk.clock()))
     desk.wait()
     with write_transaction(engine) as connection:
@@ -124,3 +128,5 @@ def test_merging_and_moving_keep_the_deadline_and_the_verdict(engine):
     with write_transaction(engine) as connection:
         new, _ = reassign_ticket(connection, desk.settings, "T-1", "A-2", None, None, desk.clock)
     assert desk.wait(ticket=new).resolution == "met"
+    totals = {one.account: one.total for one in desk.story.emitted if isinstance(one, events.Credit)}
+    assert totals == {"A-1": 0, "A-2": 329}

@@ -19,7 +19,7 @@ from services.sla.audit.late_facts.facts import Fact
 from shared import events
 from shared.calendar import day_start
 from shared.contracts.status.late_facts import LateKind
-from shared.time import DAY, MINUTE, SECOND
+from shared.time import DAY, HOUR, MINUTE, SECOND
 
 GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND
@@ -50,6 +50,8 @@ class Candidate(NamedTuple):
 
     @property
     def delay_ms(self) -> int:
+        if isinstance(count := self.fact.event, events.RequestsCounted):  # agents count up to an hour at once
+            return self.fact.recorded_at - min(count.until, count.since + HOUR)
         return self.fact.recorded_at - self.stated_at
 
 
