@@ -17,7 +17,7 @@ from services.sla.journal_repair import apply_repair, plan_repair
 from services.sla.journal_writer import now_ms
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.events import WorkLogged
+from shared.events import RequestsCounted, WorkLogged
 from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_partition
 from shared.time import HOUR, Instant
@@ -29,6 +29,7 @@ from shared.topics import (
     SUBSCRIPTION_EVENTS,
     TERMS_EVENTS,
     TICKET_EVENTS,
+    UPTIME_CHANGES,
 )
 from tests.librdkafka import Raw, produce
 from tests.sla.service import published, replayed, sla_service, values
@@ -168,3 +169,11 @@ async def test_only_an_origin_that_is_not_utf8_makes_a_record_unreadable(topics)
         await service.until(lambda: len(values(topics, DEAD_LETTERS)) == 1)
     compared = compare(topics)
     assert compared.missing == compared.unexpected == []
+
+
+async def test_a_skipped_count_of_requests_does_not_replace_a_later_one(topics):
+    counts = [RequestsCounted("app", Instant(0), Instant(HOUR), 100, failed) for failed in (50, 5)]
+    written = produce(topics, UPTIME_CHANGES, [Raw(encode(one), partition=0) for one in counts])
+    await write_as_0_1_0(topics, UPTIME_CHANGES, written[1:])
+    added = [json.loads(line) for line in (await run_repair("--dry-run", "--json")).splitlines()]
+    assert [(one["source"]["offset"], one["again"]) for one in added[:2]] == [(0, False), (1, True)]

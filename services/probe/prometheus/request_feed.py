@@ -48,19 +48,17 @@ class RequestFeed:
     ) -> None:
         """Catches up after each interval and each change of the configuration, until it is cancelled.
         `has_targets` says whether the console's targets were read."""
-        tried = None
-        while True:
+        tried, task = None, asyncio.current_task()
+        while not (task and task.cancelling()):  # the Kafka client can swallow a cancellation
             configuration = current()
             source = configuration.prometheus_at(location)
             if source is None or (queries := source.requests) is None:
                 self.problems = tried = None
-            elif tried != (
-                due := (queries.last_end(self._clock() - source.delay_ms), configuration, has_targets())
-            ):
-                tried = due
-                await self.catch_up(
-                    source, queries, {one.target for one in configuration.targets} if has_targets() else None
-                )
+            else:
+                due = queries.last_end(self._clock() - source.delay_ms), configuration, has_targets()
+                if due != tried:
+                    tried, targets = due, {one.target for one in configuration.targets}
+                    await self.catch_up(source, queries, targets if has_targets() else None)
             await asyncio.sleep(1)
 
     async def catch_up(

@@ -260,10 +260,8 @@ def _count(
     changed_on = max(calendar.local_date(changed, view.zone), view.subscription.starts_on)
     changed_month = first_month_changed(view, changed_on)
     if view.uses.requests:  # a year of counts is too much to go through each minute
-        view, start = (
-            without_old_counts(view, changed_month),
-            max(start, month_bounds(view, changed_month)[0]),
-        )
+        view = without_old_counts(view, changed_month)
+        start = max(start, month_bounds(view, changed_month)[0])
     spans, shown = availability_between(view, start, end), shown_spans(view, start, end)
     oldest = max(now.today - timedelta(days=DAYS - 1), view.subscription.starts_on)
     tomorrow = now.today + timedelta(days=1)
