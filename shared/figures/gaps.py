@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from shared.events import Credit
 from shared.money import round_half_up
 from shared.terms.model import PerDay, Terms, Tiers
-from shared.terms.rules import reaches_uptime
+from shared.terms.rules import reaches_uptime, tiers_above
 
 
 class UptimeBasis(Struct, frozen=True):
@@ -55,10 +55,9 @@ def _highest_with_same_total(credit: Credit, rule: Tiers, threshold: Decimal, mi
     one kind of share only, so a tier of the other kind is taken to pay less."""
     kind = "hours_of_fee" if "hours_of_fee" in credit.calculation else "percent_of_fee"
     rate = Fraction(credit.calculation["exact"]) * 100 / Fraction(credit.calculation[kind])
-    for tier in sorted(rule.tiers, key=lambda one: one.below_percent):
-        if tier.below_percent > threshold:
-            amount = round_half_up(rate * Fraction(getattr(tier, kind) or 0))
-            if amount < credit.total or amount <= minimum * 100:
-                break
-            threshold = tier.below_percent
+    for tier in tiers_above(rule, threshold):
+        amount = round_half_up(rate * Fraction(getattr(tier, kind) or 0))
+        if amount < credit.total or amount <= minimum * 100:
+            break
+        threshold = tier.below_percent
     return threshold

@@ -87,6 +87,12 @@ def lowest_tier(rule: Tiers, measured_ms: int, down_ms: int) -> Tier | None:
     return min(reached, key=lambda tier: tier.below_percent, default=None)
 
 
+def tiers_above(rule: Tiers, percent: Decimal) -> list[Tier]:
+    """The tiers that an uptime passes through as it rises from `percent`."""
+    higher = (tier for tier in rule.tiers if tier.below_percent > percent)
+    return sorted(higher, key=lambda tier: tier.below_percent)
+
+
 def counted_length(down_ms: int, uptime: UptimeTerms) -> int:
     """How much of an outage counts (ms): nothing below the minimum, else its whole steps."""
     if down_ms < uptime.min_outage_minutes * MINUTE:

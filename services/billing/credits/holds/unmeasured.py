@@ -40,15 +40,14 @@ def rest_on_gaps(connection: Connection, credits: Sequence[Credit], versions: Te
 
 
 def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersions) -> bool:
-    named = (one for one in versions.accepted if one.version == credit.terms)
-    terms = next((one.for_plan(credit.calculation.get("plan")).terms for one in named), None)
-    basis, dates = read_basis(credit, terms), period_dates(credit.period)
+    plan = credit.calculation.get("plan")
+    named = [one.for_plan(plan).terms for one in versions.accepted if one.version == credit.terms]
+    basis, dates = read_basis(credit, named[-1] if named else None), period_dates(credit.period)
     if basis is None or dates is None:
         return False
     if period is not None:
-        measured_ms = period.measured_ms + (
-            period.excluded_ms if terms and excluded_is_up(terms.uptime) else 0
-        )
+        is_up = any(excluded_is_up(one.uptime) for one in named)
+        measured_ms = period.measured_ms + (period.excluded_ms if is_up else 0)
         # Figures that do not earn the credit belong to an earlier or a later revision.
         if basis.is_earned_by(period.down_ms, measured_ms):
             return not basis.is_earned_by(period.down_ms, measured_ms + period.unmeasured_ms)
