@@ -121,7 +121,7 @@ class SlaProjection:
         if entry.source is None or self._is_new(entry.source):
             emitted += self._apply_event(entry)
             if timers.any_due(now):
-                emitted += self._run_due_timers()
+                emitted += self._run_due_timers(known_at=now)
         return self._encode_events(offset, emitted) if emitted else []
 
     def _decode_invalid(self, data: bytes, offset: int) -> JournalEntry:
@@ -339,8 +339,9 @@ class SlaProjection:
         self._schedule_uptime(view)
         return emitted
 
-    def _run_due_timers(self) -> list[EmittedEvent]:
-        """Returns the events of all timers that are due by now."""
+    def _run_due_timers(self, known_at: int = -NEVER) -> list[EmittedEvent]:
+        """Returns the events of all timers that are due by now. A response that an event has made overdue is
+        credited as of that event: `known_at` (ms)."""
         history = self.history
         emitted: list[EmittedEvent] = []
         while (timer := self._timers.first) is not None and timer.at <= history.recorded_at:
@@ -349,7 +350,7 @@ class SlaProjection:
                 emitted.append(event := self._tickets.on_due(timer.ticket))
                 if type(event) is events.ResponseMissed:
                     emitted += self._tickets.credit_lateness(
-                        timer.ticket, history.tickets[timer.ticket], timer.at
+                        timer.ticket, history.tickets[timer.ticket], max(timer.at, known_at)
                     )
                 continue
             if timer.kind == RESOLUTION:

@@ -106,3 +106,9 @@ def test_the_miss_that_completes_a_count_earns_the_credit_and_counting_starts_ag
     assert totals(story.emitted) == {"S-1/response/11-13": "100.00", "S-1/response/12-01": "96.77"}
     story.record(answered("2026-11-09 08:30", "11-09"))
     assert totals(story.emitted) == {"S-1/response/11-16": "100.00", "S-1/response/12-01": "96.77"}
+
+
+def test_a_ticket_that_is_told_months_late_is_credited_in_one_revision():
+    story = subscribed(promise(uptime=None, support=hours(late_credit=HOURLY)))
+    (credit,) = granted(story.at("2027-01-10 00:00").record(opened(RECEIVED)))
+    assert credit.calculation["late_until"] == "2026-12-31T23:00:00.000Z"
