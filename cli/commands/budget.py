@@ -134,6 +134,8 @@ def _describe(row: Budget) -> Iterator[str]:
     if row.used_by:
         parts = (f"{each.target} ({format_downtime(each.down_ms)})" for each in row.used_by)
         yield f"Used by {', '.join(parts)}."
+    if row.failed_requests_ms:
+        yield f"Failed requests account for {format_downtime(row.failed_requests_ms)} of the downtime."
     if row.down_targets:
         yield from _describe_outage(row)
     elif (longest := row.longest_outage_ms or 0) >= row.left_ms + 60_000:

@@ -88,7 +88,11 @@ def test_a_customers_page_has_the_right_to_terminate_and_what_earned_nothing(rea
     story = strict_november()
     served.api.include_router(consequence_routes(replica_of(story), lambda: story.now))
     answers["subscriptions"] = [SUBSCRIPTION | {"account": "A-1", "subscription": "S-1"}]
+    at = "2026-11-02T09:00:00.000Z"
+    late = {"status": "closed", "received_at": at, "resolution": "missed", "resolution_due_at": at}
+    served.api.add_api_route("/tickets", lambda: [ticket("T-1", "down", "met") | late])
     words = read("/customers/A-1")
+    assert "T-1 Resolved late (due 2 Nov" in words
     assert "in 2 of 3 consecutive periods. Nothing is cancelled automatically." in words
     assert "No credit for the uptime in November 2026" in words
 

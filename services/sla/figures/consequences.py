@@ -96,12 +96,9 @@ def zero_credits(view: SubscriptionView, month: date) -> list[ZeroCredit]:
         earned |= {outage_key(each[0][0]): outage_credit(view, each) for each in outages}
     earned = {key: amount for key, amount in earned.items() if start <= key.at < end}
     if promise and (closed := subscription.months.get(month)):
-        can_earn = (closed.figures.quarter or closed.figures).met is False or isinstance(
-            promise.credit, PerDay
-        )
-        if can_earn and period_key(view, month) not in (
-            key for key, one in granted_credits(view) if one.total
-        ):
+        is_missed = (closed.figures.quarter or closed.figures).met is False
+        is_granted = period_key(view, month) in (key for key, one in granted_credits(view) if one.total)
+        if (is_missed or isinstance(promise.credit, PerDay)) and not is_granted:
             earned |= period_credit(view, month, now)
     return [
         ZeroCredit(cause=key.cause, name=key.name, reason="cap" if "cap" in amount.calculation else "minimum")
