@@ -112,6 +112,8 @@ def test_a_vendor_adds_rare_promises_and_its_plan_follows_the_base(browser, star
         page.get_by_label("Did the built-in terms apply").select_option("yes")
         page.get_by_role("textbox", name="Monday").fill("9-18")
         page.get_by_label("Holidays", exact=True).fill("\n".join(f"2099-01-0{n}" for n in range(1, 8)))
+        for name in ("cloud-down", "cloud-serious", "on-premises-down", "on-premises-serious"):
+            page.locator(f"[name={name}]").fill("0")
         page.locator("[name=cloud-limited-unit]").select_option("no deadline")
         page.locator("#more-support summary").click()
         expect(page.locator("[name=late_fee]")).to_be_hidden()
@@ -129,6 +131,7 @@ def test_a_vendor_adds_rare_promises_and_its_plan_follows_the_base(browser, star
         changes = page.locator("[aria-labelledby=changes]")
         expect(changes.get_by_text("Base terms and plan ‘enterprise’ · Holidays")).to_be_visible()
         expect(changes.get_by_role("row", name="Monday")).to_have_count(1)
+        expect(page.get_by_text("3 similar warnings")).to_be_visible()
         expect(changes.get_by_text("3 January 2099")).to_be_hidden()
         press(page, "Publish")
         page.goto(f"/terms/versions/{published[0].version}")

@@ -18,7 +18,7 @@ Followed = dict[str, list[str]]
 
 def find_followed(terms: dict[str, Any]) -> Followed:
     """The fields in which each plan equals the base. For a plan without support of its own, that is all."""
-    base = terms.get("support")
+    base = terms.get("support") or {}
     supports = {name: plan.get("support") or base for name, plan in terms.get("plans", {}).items()}
     return {name: list_followed(own, base) if base else [] for name, own in supports.items()}
 
