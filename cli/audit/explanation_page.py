@@ -77,6 +77,8 @@ def _ticket(console: Console, found: Explanation, ticket: TicketLateness) -> Non
         )
     if after := calculation.get("after"):
         rows.append((f"missed within {after['days']} days", ", ".join(after["tickets"])))
+    if not ticket.endings:
+        rows.append(("", "No response had been recorded at the credit's last revision."))
     if not ticket.is_missed:
         rows.append(("", "It was answered or withdrawn in time, which was recorded later."))
     _grid(console, rows)
@@ -140,7 +142,7 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
         yield "", f"{format_duration(found.counted_ms)} of it counted here"
     yield "uptime", f"{figures.uptime_percent or '-'} %: the promise was {result[figures.met]}"
     if figures.may_terminate:
-        yield "", "This period gives the customer the right to terminate."
+        yield "", "At the last revision, this period gave the customer the right to terminate."
 
 
 def _forgiven(found: Explanation) -> Iterator[tuple[str, str]]:

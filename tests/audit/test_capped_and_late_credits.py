@@ -1,18 +1,30 @@
 """Explanations, previews, comparisons and evidence under terms with caps, late credits and requests."""
 
+import json
+from datetime import date
 from decimal import Decimal
 from fractions import Fraction
+from functools import partial
+from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 from click.testing import CliRunner
+from markupsafe import Markup
 from msgspec.structs import replace
 
 from cli.main import app
 from cli.outages.credit_report import credits_as_json
+from services.console.pages.context import PageContext
+from services.console.pages.renderer import read_locale, render_page
+from services.console.screens.credits.explanation import add_explanation
+from services.sla.audit import monitoring_gaps
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.credit_proof import explain_from_checkpoints
+from services.sla.audit.quick_explanation import ExplainedCredit
 from services.sla.audit.request_sums import RequestSum
 from services.sla.checkpoints import store
+from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints
 from shared import events
 from shared.events.codec import decode_entry_with_event, encode
@@ -50,6 +62,19 @@ def counted(since, until, total, failed, target="app"):
     return events.RequestsCounted(target, instant(since), instant(until), total, failed)
 
 
+def page_of(found, language="en", is_signed_in=True):
+    """The text of the explanation in the portal, or behind a link."""
+    request = MagicMock(
+        locale=read_locale(language, "credits"), zone=found.zone, now=0, is_signed_in=is_signed_in
+    )
+    request.name_credit = partial(PageContext.name_credit, request)
+    task = SimpleNamespace(found=ExplainedCredit(found, [], ()), step=1, is_done=True, problem=None)
+    request.request.app.state.explanations.explain.return_value = task
+    booked = {"credit": found.credit.credit, "event": json.loads(encode(found.credit))}
+    values = add_explanation(request, booked) | {"person": None}
+    return Markup(render_page("credits/explanation.html", request, values).replace("<", " <")).striptags()  # noqa: S704
+
+
 def late_november(terms):
     return run_november(terms, OUTAGE, before=[opened(), answered()])
 
@@ -67,6 +92,7 @@ def test_customers_with_one_price_see_why_their_fees_differ(starts_on, fee, tota
     found, text = explain(run_november(terms, OUTAGE, starts_on=starts_on, price="1250.00"))
     assert found.credit.total == total
     assert words in text
+    assert words[10:35] in page_of(found)
 
 
 @pytest.mark.parametrize("per", ["period", "term", "12-months"])
@@ -75,6 +101,8 @@ def test_a_cap_is_shown_with_its_fee_and_the_credits_that_used_it(per):
     assert sum(Fraction(one.exact) for one in found.cap.fee) == 3000
     assert "It earns CHF 300.00, but the cap" in text
     assert f"Earlier credits use CHF 60.00 of it. {LATE}: 60.00 So the credit is CHF 180.00." in text
+    assert "240.00 Already credited Late response to ticket desk/7" in page_of(found)
+    assert "desk/7" not in page_of(found, is_signed_in=False)
 
 
 def test_a_revision_says_that_another_credit_took_or_freed_the_cap():
@@ -98,6 +126,8 @@ def test_a_late_credit_is_explained_without_an_uptime_promise():
     assert "late by 2 h 30 min of support hours" in text
     assert "CHF 3000.00 / 30 days x 6 / 24 h x 2" in text
     assert "response" in found.promise.page
+    assert "Late by 2 h 30 min" in page_of(found)
+    assert "Recalculated when the response was recorded." in page_of(found)
 
 
 def test_a_credit_that_fell_to_the_minimum_says_so():
@@ -133,6 +163,7 @@ def test_requests_are_summed_once_where_dates_and_later_counts_cut_an_interval()
     assert found.requests == (RequestSum("app", 10 * HOUR, 950, 140, found.down_ms),)
     assert found.forgiven_ms == 0
     assert "app 10 h 950 140 1 h 54 min" in text
+    assert "Failed requests: 140 of 950" in page_of(found)
 
 
 @pytest.mark.parametrize(("plan", "totals"), [("api", [1_000, 50]), (None, [])])
@@ -155,6 +186,21 @@ def test_gaps_do_not_matter_to_credits_that_ignore_the_uptime():
     assert [
         read_basis(one, story.projection.history.terms.numbered(1).terms) for one in granted(story.emitted)
     ] == [None, None]
+
+
+def test_counted_time_is_no_gap(monkeypatch):
+    story, opening = subscribed(promise(uptime(measure="requests"))), MagicMock()
+    story.record(counted("2026-11-01 00:00", "2026-11-30 00:00", 10, 1))
+    opening().__enter__().read.return_value = story.projection, 0
+    monkeypatch.setattr(monitoring_gaps, "open_histories", opening)
+    (gap,) = monitoring_gaps.find_gaps(None, "A-1", "S-1", (date(2026, 11, 1), date(2026, 12, 1)), 0)
+    assert gap.starts_at == instant("2026-11-30 00:00")
+
+
+def test_under_a_cap_a_checkpoint_knows_that_the_built_in_terms_never_applied():
+    history = subscribed(capped()).projection.history
+    history.terms.built_in_applied = False
+    assert b"built_in_applied" in credit_state(history).common
 
 
 def test_a_preview_shows_the_cap_and_a_new_right_to_terminate():

@@ -32,6 +32,7 @@ from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
+from tests.oracle.random_v3_histories import v3_history
 from tests.sla.story import (
     Story,
     announced,
@@ -179,6 +180,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
         (plan_history, [*range(tries(12)), 176]),
         (support_history, range(tries(12))),
         (plan_support_history, [*range(tries(12)), 966]),
+        (v3_history, range(tries(8))),
     ],
 )
 def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(random_history, seeds):

@@ -132,6 +132,7 @@ def describe_limit(credit: Credit) -> str:
     if "fee" in cap:
         times = f" x {cap['times']}" if "times" in cap else ""
         how = f"{cap['percent_of_fee']} % of a fee of {format_fraction(Fraction(cap['fee']))}{times}"
+        how += ", the mean of the months in service" if times and cap["per"] == "12-months" else ""
     else:
         how = f"{_describe_rate(credit, *cap['days'])} x {cap['hours_of_fee']} / 24 h"
     scope = _CAP_SCOPES[cap["per"]].format(cap["from"])

@@ -448,12 +448,13 @@ _TICKET_NEWS: dict[type, str] = {
 
 
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
-    """Where a credit earns the same under the same contract, only other credits can change its total."""
+    """Under the same contract, only earlier credits can change what is left under a cap."""
     if isinstance(event, events.SubscriptionChanged | events.SubscriptionCancelled | events.TermsPublished):
         return None
-    old, new = before.calculation if before else {}, credit.calculation
-    if "cap" in old | new and old.get("exact") == new.get("exact"):
-        return "cap_taken" if credit.amount < 0 else "cap_freed"
+    if credit.amount < 0 and "cap" in credit.calculation:
+        return "cap_taken"
+    if credit.amount > 0 and before and "cap" in before.calculation:
+        return "cap_freed"
     if credit.cause != "response":
         return "requests" if isinstance(event, events.RequestsCounted) else None
     if isinstance(event, events.TicketEvent):

@@ -63,26 +63,27 @@ class Checkpoint(Struct, frozen=True, array_like=True):
 
 def credit_state(history: History) -> CreditState:
     """Returns the part of `history` that a checkpoint keeps."""
+    terms = history.terms
+    plans = [one for version in terms.accepted for one in version.terms.of_all_plans()]
+    if not any(one.credits.caps or (one.uptime and one.uptime.termination) for one in plans):
+        terms = replace(terms, built_in_applied=msgspec.UNSET)  # no other rule depends on it
     common = History(
         history.partition,
         history.position,
         history.recorded_at,
         history.digest,
         history.sources,
-        replace(history.terms, built_in_applied=msgspec.UNSET),  # every release must write the same bytes
+        terms,
     )
     return CreditState(
         encode_state(common),
         {name: _encode_subscription(one, history.recorded_at) for name, one in history.subscriptions.items()},
         {name: encode_state(timeline) for name, timeline in history.targets.items()},
-        _encode_tickets(history),
+        _encode_tickets(history) if any(one.support and one.support.late_credit for one in plans) else {},
     )
 
 
 def _encode_tickets(history: History) -> dict[str, bytes]:
-    plans = (terms for version in history.terms.accepted for terms in version.terms.of_all_plans())
-    if not any(terms.support and terms.support.late_credit for terms in plans):
-        return {}
     kept: dict[str, dict[str, TicketHistory]] = {}
     for name, ticket in history.tickets.items():
         if ticket.ending is not None:

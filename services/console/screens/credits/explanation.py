@@ -79,7 +79,9 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
     if (cap := credit.calculation.get("cap")) is None:
         return
     what = locale.text(f"sum_cap_{cap['per']}", day=locale.short_day(date.fromisoformat(cap["from"])))
-    yield line(what, _describe_share(request, cap, currency, cap.get("times")), cap["limit"])
+    how = _describe_share(request, cap, currency, cap.get("times"))
+    is_mean = "times" in cap and cap["per"] == "12-months"
+    yield line(what, locale.text("sum_mean", rate=how) if is_mean else how, cap["limit"])
     if found and found.cap and request.is_signed_in:
         for one in found.cap.used_by:
             name = request.name_credit(one.cause, one.period, one.credit)
