@@ -66,17 +66,14 @@ def _promise(console: Console, found: Explanation) -> None:
 
 def _ticket(console: Console, found: Explanation, ticket: TicketLateness) -> None:
     _heading(console, f"The first response to ticket {ticket.ticket}")
-    calculation = found.credit.calculation
     instants = {"received": ticket.received_at, "due": ticket.due_at, **ticket.endings}
     rows = [(name, format_local_time(at, found.zone)) for name, at in instants.items()]
-    if "late_by_ms" in calculation:
+    if ticket.late_until:
         clock = "" if ticket.around_the_clock else " of support hours"
-        until = format_local_time(parse_instant(calculation["late_until"]), found.zone)
-        rows.append(
-            ("late by", f"{format_duration(calculation['late_by_ms'])}{clock}, counted until {until}")
-        )
-    if after := calculation.get("after"):
-        rows.append((f"missed within {after['days']} days", ", ".join(after["tickets"])))
+        until = format_local_time(parse_instant(ticket.late_until), found.zone)
+        rows.append(("late by", f"{format_duration(ticket.late_by_ms)}{clock}, counted until {until}"))
+    if ticket.repeated:
+        rows.append(("repeated misses", ", ".join(ticket.repeated)))
     if not ticket.endings:
         rows.append(("", "No response had been recorded at the credit's last revision."))
     if not ticket.is_missed:
@@ -125,7 +122,7 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
     as_up = excluded_is_up(found.terms.uptime)
-    yield "in service", format_duration(figures.window_ms - found.idle_ms)
+    yield "whole period" if found.idle_ms else "in service", format_duration(figures.window_ms)
     if found.idle_ms:
         yield "out of service", f"{format_duration(found.idle_ms)} (counted as up)"
     yield "unmeasured", f"{format_duration(figures.unmeasured_ms)} (neither up nor down)"

@@ -39,7 +39,7 @@ class Values:
     work_time: Callable[[int], str]
     late_locale: Callable[[Language], Locale]
     word_late_fact: Callable[[LateFact, Language, str], WordedFact]
-    credit_name: Callable[[str, str], str]
+    credit_name: Callable[[str, str, str], str]
     customer_name: Callable[[str], str]
     colleague: Callable[[str], str]
 

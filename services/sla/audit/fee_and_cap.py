@@ -77,6 +77,8 @@ def _fee_lines(view: SubscriptionView, share: dict[str, Any], first: date, end: 
     subscription, basis = view.subscription, share.get("fee_basis", "days")
     for part in fee_parts(subscription, first, end, basis) if "fee" in share else ():
         billed_from = term_of(part.first, subscription.starts_on, subscription.term_months)[0]
-        dates = part.first, part.first + (part.days - 1) * _DAY
+        last = part.first + (part.days - 1) * _DAY
         rate = part.price, part.months, part.days, part.of_days
-        yield FeeLine(*dates, *rate, billed_from if basis == "days" else None, str(part.exact / 100))
+        yield FeeLine(
+            part.first, last, *rate, billed_from if basis == "days" else None, str(part.exact / 100)
+        )

@@ -13,7 +13,7 @@ from shared.time import Instant
 
 
 class TicketLateness(Struct, frozen=True):
-    """A ticket's deadline. The credit's calculation says how late it counts."""
+    """A ticket's deadline, and how late its first response counts."""
 
     ticket: str
     received_at: Instant
@@ -23,6 +23,11 @@ class TicketLateness(Struct, frozen=True):
     endings: dict[str, Instant]
     """When it was "answered", "closed" and "withdrawn", as far as it was."""
     is_missed: bool
+    late_by_ms: int
+    late_until: str | None
+    """None where the ticket earns no credit any more."""
+    repeated: list[str]
+    """The tickets that earn a credit for repeated misses together."""
 
 
 def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:
@@ -35,6 +40,15 @@ def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, Ter
     ending = ticket.ending or TicketEnding()
     instants = {"answered": ending.answered_at, "closed": ending.closed_at, "withdrawn": ending.withdrawn_at}
     endings = {how: Instant(at) for how, at in instants.items() if at < NEVER}
-    times = Instant(ticket.received_at), Instant(late.due_at)
-    lateness = TicketLateness(name, *times, late.around_the_clock, endings, late.is_missed)
+    lateness = TicketLateness(
+        name,
+        Instant(ticket.received_at),
+        Instant(late.due_at),
+        late.around_the_clock,
+        endings,
+        late.is_missed,
+        credit.calculation.get("late_by_ms", 0),
+        credit.calculation.get("late_until"),
+        credit.calculation.get("after", {}).get("tickets", []),
+    )
     return lateness, history.terms.numbered(late.terms).for_plan(late.plan)

@@ -42,7 +42,7 @@ def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:
     cause, _, name = credit.removeprefix(f"{view.subscription.subscription}/").partition("/")
     if cause == "response":
         ticket = (view.subscription.late_tickets or {}).get(name)
-        return ticket and credit_keys.response_key(name, ticket.due_at)
+        return credit_keys.response_key(name, ticket.due_at) if ticket else None
     if (dates := period_dates(name)) is not None:
         return (credit_keys.quarter_key if is_quarter(name) else credit_keys.month_key)(view, dates[0])
     return credit_keys.outage_key(parse_instant(name)) if credit_day(name, view.zone) else None

@@ -196,7 +196,7 @@ def add_explanation(
     explanations: CreditExplanations = request.request.app.state.explanations
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
-    found = task.found and task.found.explanation
+    found = task.found.explanation if task.found else None
     path = request.request.url.path
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
