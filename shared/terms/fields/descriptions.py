@@ -405,7 +405,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "per_hour": _option(
             kinds.PRICES,
             "the annual fee for an hour, by currency; others have no quota",
-            "{CHF: 1000, EUR: 1100}",
+            "{EUR: 1000, USD: 1100}",
             prefix="quota_",
             hint="per_hour_hint",
             item="currency",
