@@ -81,7 +81,7 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
             path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
         case TerminationRightsGained():
             title, rows = writer.text("may_terminate", who=writer.customers(about)), writer.rights_rows(about)
-            path = _page("customers", about.rights[0].account) if about.customers == 1 else "/reports"
+            path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/reports"
         case IbanChanged():
             key = "iban_changed" if about.old else "iban_added"
             title, path = writer.text(key, currency=about.currency), "/system/seller"
@@ -131,8 +131,7 @@ class _Writer:
 
     def customers(self, about: BudgetsUsed | OutagesNearCredit | TerminationRightsGained) -> str:
         if about.customers == 1:
-            listed = about.rights if isinstance(about, TerminationRightsGained) else about.subscriptions
-            return _short(listed[0].account)
+            return _short(about.subscriptions[0].account)
         return self.text("customers", n=self._locale.number(about.customers))
 
     def targets_title(self, about: TargetsChanged) -> str:
@@ -231,9 +230,9 @@ class _Writer:
         yield from self._others(about.count, about.subscriptions)
 
     def rights_rows(self, about: TerminationRightsGained) -> Iterator[Row]:
-        for one in about.rights:
+        for one in about.subscriptions:
             yield _whose(one.account, one.subscription), word_termination(one.right, self._locale.language)
-        yield from self._others(about.count, about.rights)
+        yield from self._others(about.count, about.subscriptions)
 
     def _causes(self, targets: Sequence[str]) -> Iterator[Row]:
         if targets:

@@ -163,7 +163,10 @@ def api_routes(service: str, openapi: dict[str, Any]) -> Things:
                     yield from _fields(f"{name} answer", content.get("schema", {}), openapi, is_input=False)
 
 
-_LATER_ALERTS = [{"$ref": f"#/components/schemas/{one}"} for one in ("IbanChanged", "EmailsQuarantined")]
+_LATER_ALERTS = [
+    {"$ref": f"#/components/schemas/{one}"}
+    for one in ("IbanChanged", "EmailsQuarantined", "TerminationRightsGained")
+]
 """The alternatives of a union are merged. These are kept apart: no older program has to send their fields."""
 
 

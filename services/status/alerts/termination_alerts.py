@@ -38,7 +38,7 @@ class TerminationWatch:
         about = TerminationRightsGained(
             customers=len({account for account, _ in latest}),
             count=len(latest),
-            rights=[latest[ids] for ids in sorted(latest)[:MAX_LISTED]],
+            subscriptions=[latest[ids] for ids in sorted(latest)[:MAX_LISTED]],
         )
         yield Finding(dict.fromkeys(gained, Reached(now)), about.type, lambda: about)
 

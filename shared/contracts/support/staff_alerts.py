@@ -132,7 +132,7 @@ class TerminationRightsGained(Figures):
     type: Literal["budget.may_terminate"] = "budget.may_terminate"
     customers: int
     count: int
-    rights: list[AlertedRight] = Field(min_length=1)
+    subscriptions: list[AlertedRight] = Field(min_length=1)
 
 
 class IbanChanged(IbanChange):
