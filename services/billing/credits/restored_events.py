@@ -74,8 +74,9 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
     for row in waiting:
         event = decode_billing_event(row.event.encode())
         if isinstance(event, CreditApproved):
-            _release(connection, event, row.sequence, row.recorded_at)
-            is_approved = is_approved or event.revision >= revision
+            if event.amount > 0:  # a decrease is published even while the credit is held
+                _release(connection, event, row.sequence, row.recorded_at)
+                is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
             _claim(connection, event, row.recorded_at)

@@ -86,14 +86,18 @@ def test_what_moves_to_another_credit_after_the_invoice_is_not_paid_twice(billin
 
 
 def test_an_approved_credit_that_is_held_since_gives_up_its_part_of_the_cap(billing):
+    billing = Restorable(billing.engine, billing.clock)
     story = run_november(capped_terms(), lasting("2026-11-02 10:00", 50 * 60_000))
     consume(billing, story.emitted)
     consume(billing, story.record(corrected("2026-11-02 10:40", "2026-11-20 00:00", "unmeasured")))
+    billing.dump()
     consume(billing, story.record(*late("T-1")))
     assert billing.held_amounts() == {CREDIT: "180.00"}
     assert [amount for _, amount, _ in approved(billing)] == ["240.00", "-60.00", "60.00"]
     entries = [one for one in billing.read(read_entries, "S-1") if one.credit == CREDIT]
     assert list(_compare_approvals(dict(enumerate(events(billing)[:2])), entries)) == []
+    billing.restore()
+    assert billing.held_amounts() == {CREDIT: "180.00"}
 
 
 def test_a_claim_is_for_its_ticket_alone_and_cannot_precede_the_deadline(billing):
