@@ -126,7 +126,7 @@ def credit_amount(
     """Rounds `exact` (hundredths) half up, once; a total that is not above the minimum is 0. The calculation
     keeps the fraction, in whole units."""
     total, calculation = round_half_up(exact), {**calculation, "exact": str(exact / 100)}
-    if 0 < total <= rules.minimum * 100:
+    if rules.minimum and 0 < total <= rules.minimum * 100:
         total, calculation["minimum"] = Amount(0), str(rules.minimum)
     return CreditAmount(total, terms, calculation, rules)
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import date
+from functools import lru_cache
 from typing import Any, NamedTuple
 
-from services.sla.projections.availability import SubscriptionView, month_bounds
+from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import GrantedCredit, SubscriptionHistory
 from shared import calendar
@@ -32,12 +33,18 @@ class CreditKey(NamedTuple):
 
 
 def month_key(view: SubscriptionView, month: date) -> CreditKey:
-    return CreditKey(_last_instant(view, month), "uptime", month_name(month), month)
+    return _period_key(month, 1, view.subscription.ends_on, view.terms.zone)
 
 
 def quarter_key(view: SubscriptionView, quarter: date) -> CreditKey:
-    at = _last_instant(view, calendar.add_months(quarter, 2))
-    return CreditKey(at, "uptime", calendar.quarter_name(quarter), quarter)
+    return _period_key(quarter, 3, view.subscription.ends_on, view.terms.zone)
+
+
+@lru_cache(maxsize=1_024)  # thousands of subscriptions can miss the same month
+def _period_key(first: date, months: int, ends_on: date | None, zone: str) -> CreditKey:
+    end = min(calendar.add_months(first, months), ends_on or date.max)
+    name = month_name(first) if months == 1 else calendar.quarter_name(first)
+    return CreditKey(calendar.day_start(end, zone) - 1, "uptime", name, first)
 
 
 def outage_key(start: int) -> CreditKey:
@@ -46,10 +53,6 @@ def outage_key(start: int) -> CreditKey:
 
 def response_key(ticket: str, due_at: int) -> CreditKey:
     return CreditKey(due_at, "response", ticket, ticket)
-
-
-def _last_instant(view: SubscriptionView, month: date) -> int:
-    return min(month_bounds(view, month)[1], view.window_end) - 1
 
 
 def granted_like(subscription: SubscriptionHistory, key: CreditKey) -> dict[Any, GrantedCredit]:

@@ -44,7 +44,8 @@ class Findings(Struct, frozen=True):
         """The figures of a closed month, and what the period that ends with it earns a credit for."""
         of_quarter = view.quarter_terms(month)
         terms = of_quarter or view.terms_on(view.first_day(month))
-        idle_ms = idle_time(view, month, terms.terms.uptime)
+        uptime = terms.terms.uptime
+        idle_ms = uptime and uptime.whole_period and idle_time(view, month, uptime)
         key = month, terms.number, terms.plan, of_quarter and ends_quarter(view, month), idle_ms
         if (found := self._months.get(key)) is None:
             figures = month_figures(view, month, self.spans, terms.version)

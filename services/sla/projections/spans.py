@@ -2,12 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from datetime import date
-from shared import calendar
-from collections.abc import Iterator
-from datetime import date
-from shared import calendar
 from collections.abc import Iterable, Iterator
 from datetime import date, timedelta
 from typing import TypeVar
