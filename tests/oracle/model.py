@@ -110,10 +110,11 @@ Plans, quarters, minimum, step and limit
     which the outage ended. Plan and conditions go with a revision that has a total. Other rules for its
     claim or its end cause one, with the amount 0.
 41. A late response is late by the time on the clock of the severity that gave the due.
-Caps, late credits and resolution
+Caps, late credits, resolution and requests
 42. Late credits follow the other credits, by deadline. Where any terms have caps, decreases come first, and
     otherwise the order is that of the caps. Of the timers of one instant, those of resolutions come last.
 43. A miss counts towards `after` at once, also while the ticket is unanswered and its month is open.
+44. Failed requests end a lasting outage before them, as later downtime does in 3.
 """
 
 from collections.abc import Iterable

@@ -258,9 +258,10 @@ def find_outages(stretches: list[Stretch], window_over: bool) -> list[Outage]:
 def _is_lasting(stretches: list[Stretch], end: int) -> bool:
     """Nothing but excluded time was reported after the downtime that stops at `end`."""
     after = [part for part in stretches if part.start >= end]
-    if not after or not (after[0].outage_may_continue or after[0].state == "excluded"):
+    if after and not (after[0].outage_may_continue or after[0].state == "excluded"):
         return False
     return not any(
-        part.state == "down" or (part.reported and not part.outage_may_continue and part.state != "excluded")
+        part.state in ("down", "failing")
+        or (part.reported and not part.outage_may_continue and part.state != "excluded")
         for part in after
     )
