@@ -54,7 +54,8 @@ def late_credits(history: History, subscription: str, now: int, missed: set[str]
                 times, counted = 1, []
         days = Period(month_first(day), 1).days()
         fee = fee_of(history, subscription, days, terms.fee_basis)
-        total = rounded(times * share(rule, fee, daily_rate(history, subscription, day)))
+        each = share(rule, fee, daily_rate(history, subscription, day))
+        total = rounded(each and each * min(times, max(10**12 // each, 1)))
         if total and plan.due < horizon:
             history.reached |= {f"late credit {kind}", "answered" if horizon == NO_DEADLINE else "unanswered"}
             credits[f"{subscription}/response/{name}"] = Credit(total, terms, days[-1], plan.due)

@@ -19,6 +19,7 @@ from services.sla.projections.support_hours import support_hours
 from services.sla.projections.timeline import NEVER
 from services.sla.projections.uptime import closes_at
 from shared import calendar
+from shared.events.subscriptions import MAX_PRICE
 from shared.terms.model import LateCredit, SupportTerms
 from shared.terms.versions import TermsVersion
 from shared.time import MINUTE, format_instant
@@ -83,6 +84,8 @@ def _late_credit(
     exact, rates = by_share(view, rule, version.terms.credits.fee, (month, end), [day])
     if rule.every_minutes is not None:
         times = late_ms // (rule.every_minutes * MINUTE)
+        if exact * times > MAX_PRICE:  # it must not outgrow what an event and the ledger can hold
+            times = max(MAX_PRICE // exact, 1)
         exact, rates = exact * times, rates | {"every_ms": rule.every_minutes * MINUTE, "times": str(times)}
     conditions = credit_conditions(version, end - timedelta(days=1))
     calculation = {

@@ -8,6 +8,7 @@ from itertools import permutations
 import pytest
 
 from shared import events
+from shared.events.codec import decode_emitted_event
 from shared.terms.model import (
     Claim,
     CreditTerms,
@@ -112,3 +113,10 @@ def test_a_ticket_that_is_told_months_late_is_credited_in_one_revision():
     story = subscribed(promise(uptime=None, support=hours(late_credit=HOURLY)))
     (credit,) = granted(story.at("2027-01-10 00:00").record(opened(RECEIVED)))
     assert credit.calculation["late_until"] == "2026-12-31T23:00:00.000Z"
+
+
+def test_a_credit_for_every_minute_stays_an_amount_that_consumers_can_read():
+    rule = LateCredit(Decimal(1_000), every_minutes=1)
+    story = subscribed(promise(support=hours(late_credit=rule)), price="10000000000.00")
+    story.at("2027-11-30 09:00").record(opened(RECEIVED), answered("2027-11-30 09:00"))
+    assert paid(map(decode_emitted_event, story.emitted_bytes)) == [10**12]
