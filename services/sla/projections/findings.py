@@ -88,7 +88,7 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     """Subscriptions that began before `start` share these, whenever they began."""
     window_is_over, closed_end = now >= view.window_end, _judged_until(view)
     end = max(known_until(view), now, closed_end or now) + 1
-    if view.uses.windows:  # a report with a mistyped year would bring decades of them
+    if view.uses.windows or view.uses.requests:  # a report with a mistyped year would bring decades of them
         end = min(end, now + 366 * DAY)
     spans = availability_between(view, start, end)
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again

@@ -6,6 +6,8 @@ from datetime import date
 
 import pytest
 
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.findings import findings_since
 from services.sla.projections.spans import by_date
 from shared import events
 from shared.terms.model import (
@@ -89,3 +91,11 @@ def test_impossible_counts_are_rejected():
 def test_a_count_can_begin_in_an_hour_that_clocks_repeat_before_midnight():
     start = parse_instant("2010-11-07T03:00:00Z")  # 23:30 on the 6th, for the second time
     assert [*by_date(start, start + HOUR, "America/St_Johns")] == [(date(2010, 11, 7), start, start + HOUR)]
+
+
+def test_a_mistyped_year_brings_no_years_of_pieces():
+    story = run_november(promise(uptime(measure="requests")))
+    story.record(counted(AT, 900 * 1_440, 100, 1), corrected("2029-01-01 00:00", "2029-01-02 00:00", "up"))
+    history = story.projection.history
+    view = SubscriptionView(history.subscriptions["S-1"], history.targets, history.terms)
+    assert len(findings_since(view, story.now, story.now)[2].spans) < 1_000
