@@ -20,10 +20,11 @@ from shared.contracts.status.account_month import (
     Uptime,
 )
 from shared.figures.late_wording import late_locale, word_late_fact
+from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.money import format_amount
-from shared.terms.credit_periods import is_quarter, period_dates, split_credit_id
+from shared.terms.credit_periods import split_credit_id
 
 _LONGEST_SUBJECT = 120
 _MOST_TARGETS = 10
@@ -92,17 +93,8 @@ class _Writer:
         return sections
 
     def _termination(self, subscription: str, right: TerminationRight) -> str:
-        locale = self._locale
-        periods = [
-            (locale.quarter if is_quarter(one) else locale.month)(dates[0])
-            for one in right.periods
-            if (dates := period_dates(one))
-        ]
-        key = "below_promise" if right.below_percent is None else "below_percent"
-        below = self._text(key, percent=locale.percent(right.below_percent))
-        return self._text(
-            "may_terminate", subscription=subscription, below=below, periods=locale.listing(periods)
-        )
+        why = word_termination(right, self._locale.language)
+        return self._text("may_terminate", subscription=subscription, why=why)
 
     def _late_facts(self) -> Section:
         language, rows = self._locale.language, []

@@ -34,7 +34,7 @@ def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
     for part in (
         "failed requests account for 2 h of the downtime",
         "did not run (15 days) counts as uptime",
-        "you may terminate S-1: its uptime was lower than promised in November 2026",
+        "You may terminate S-1. Uptime was below the promised level in November 2026",
         "Credit: late response to ticket T-1",
         "3 × 2 % of the monthly fee",
         "capped at CHF 120.00 for the month",
