@@ -18,7 +18,7 @@ def split_credit_id(credit: str) -> tuple[str, str, str]:
     `SUBSCRIPTION/response/TICKET`. Ids from other systems may contain slashes."""
     subscription, cause, name = [*credit.rsplit("/", 2), "", ""][:3]
     before, found, ticket = credit.partition("/response/")
-    if found and cause not in ("uptime", "outage", "price"):
+    if found and not (cause in ("uptime", "outage", "price") and re.match(r"\d{4}-", name)):
         return before, "response", ticket
     return subscription, cause, name
 

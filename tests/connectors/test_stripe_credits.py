@@ -26,6 +26,7 @@ from shared.database import write_transaction
 from shared.money import parse_amount
 from shared.settings import SettingsInvalid
 from shared.time import DAY, HOUR, MINUTE, Instant
+from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.stripe_books import MONTH_S, Refusal
@@ -659,3 +660,15 @@ def test_the_diagnosis_names_tax_rates_that_do_not_fit(taxed):
         "customers (DE) were invoiced with other tax rates",
     ):
         assert words in found
+
+
+def test_a_late_and_a_capped_credit_are_items_and_after_the_end_credit_notes(vendor, account):
+    november(vendor.billing, capped_terms(), "T-1", subscription="sub_1")
+    for number in ("ST-1", "ST-2", "ST-3"):
+        account.issue_invoice(number)
+    assert vendor.run() is None
+    items = account.stored["invoiceitems"].values()
+    assert by_amount((-one["amount"] / 100, one["description"]) for one in items) == TEXTS
+    vendor.billing.cancel("2026-12-02", "sub_1")
+    assert vendor.run(DAY) is None
+    assert (vendor.items(), sum(vendor.notes()), vendor.verify()) == ([], 240_00, [])

@@ -1,6 +1,8 @@
 """Late credits and caps in the ledger, with events of the real projection. The price is CHF 3,000 a month,
 a late response earns 60, a missed month 300, and the cap is 240."""
 
+import json
+import re
 from decimal import Decimal
 
 import pytest
@@ -8,20 +10,29 @@ from msgspec.structs import replace
 
 from cli.audit.billing_credits import _compare_approvals
 from services.billing.credits.ledger import read_entries
+from services.billing.invoices.documents.pdf import render_factur_x
 from shared.errors import InvalidRequest
+from shared.events.codec import decode_emitted_event
 from shared.terms.credit_periods import split_credit_id
 from shared.terms.model import Cap, Claim, CreditTerms, LateCredit, RepeatedMisses
 from tests.billing.credits.test_unmeasured_credits import CREDIT, TIERS, TWO_HOURS, consume
 from tests.billing.helper import ON_BOTH, lines
 from tests.billing.released_database import upgraded_billing
 from tests.billing.restores import Restorable
-from tests.billing.transfers.test_connectors import spreadsheet, transfer  # noqa: F401
+from tests.billing.seller import issue_credit_note, move_to, rules_with_seller, taxed
+from tests.billing.transfers.test_connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
 from tests.billing.transfers.test_credits_only import approved, events
 from tests.sla.other_terms import promise, run_november, uptime
 from tests.sla.story import corrected, granted, instant, lasting
 from tests.sla.support_story import answered, hours, opened
 
 LATE = "S-1/response/T-1"
+TEXTS = {
+    60: "Credit: late response to ticket T-1 (2 % of the monthly fee)",
+    180: "Credit: uptime in November 2026 (99.722 % instead of 99.9 %: capped at CHF 240.00 for the month, "
+    "less CHF 60.00 of earlier credits)",
+}
+"""By their amounts, the credits of a November with the late ticket T-1."""
 
 
 def capped_terms(claim=None, after=None, **fields):
@@ -41,17 +52,25 @@ def late(*tickets):
     ]
 
 
-def november(billing, terms, *tickets):
+def by_amount(pairs):
+    """Pairs of an amount and a text, in the form of `TEXTS`."""
+    return {Decimal(amount): " ".join(text.split()) for amount, text in pairs}
+
+
+def november(billing, terms, *tickets, account="A-1", subscription="S-1"):
     billing.clock.now = instant("2026-12-02 09:00")
-    billing.start(term="month", price="3000.00", starts_on="2026-11-01", language="en")
+    billing.start(
+        subscription, account=account, term="month", price="3000.00", starts_on="2026-11-01", language="en"
+    )
     story = run_november(terms, TWO_HOURS)
     story.record(*late(*tickets))
-    consume(billing, story.emitted)
+    texts = (one.decode().replace("A-1", account).replace("S-1", subscription) for one in story.emitted_bytes)
+    consume(billing, [decode_emitted_event(one.encode()) for one in texts])
     return story
 
 
 @pytest.mark.parametrize(
-    "parts", [("S", "response", "desk/7"), ("a/b", "response", "7"), ("a/response", "uptime", "2026-11")]
+    "parts", [("S", "response", "outage/7"), ("a/b", "response", "7"), ("a/response", "uptime", "2026-11")]
 )
 def test_ids_may_contain_slashes(parts):
     assert split_credit_id("/".join(parts)) == parts
@@ -74,6 +93,35 @@ def test_the_other_system_is_told_the_ticket_and_the_cap(billing, spreadsheet): 
     month, ticket = ((one["text"].replace("\xa0", " "), one["service_date"]) for one in spreadsheet.rows())
     assert "capped at CHF 240.00 for the month, less CHF 60.00 of earlier credits" in month[0]
     assert ticket == ("Credit: late response to ticket desk/2 (2 % of the monthly fee)", "2026-11-27")
+
+
+async def test_a_webhook_gets_both_credits(billing, webhook):  # noqa: F811
+    november(billing, capped_terms(), "T-1")
+    assert await webhook.transfer(ACCEPTED) is None
+    calls = [json.loads(one.body)["data"] for one in webhook.received]
+    assert by_amount((one["amount"], one["text"]) for one in calls) == TEXTS
+
+
+def test_a_credit_note_and_its_factur_x_have_both_credits(billing, tmp_path):
+    move_to(billing, "CH")
+    november(billing, capped_terms(Claim(7)), "T-1")
+    billing.issue("2026-11-01", rules := rules_with_seller(tmp_path))
+    billing.claim(CREDIT)
+    billing.claim(LATE, "C-2")
+    billing.cancel("2026-12-01")
+    note = issue_credit_note(billing, rules, "2026-11")
+    assert sorted(taxed(note)) == [("180.00", "8.1"), ("60.00", "8.1")]
+    item = r"(?s)Name>([^<]*)</ram:Name><ram:Description>([^<]*).*?LineTotalAmount>([^<]*)"
+    items = re.findall(item, render_factur_x(note).decode())
+    assert by_amount((amount, f"{name} ({detail})") for name, detail, amount in items) == TEXTS
+
+
+def test_the_other_system_deducts_no_more_than_the_cap(billing, spreadsheet):  # noqa: F811
+    story = november(billing, capped_terms())
+    spreadsheet.issue_invoice("2026-12-02")
+    consume(billing, story.record(*late("T-1")))
+    spreadsheet.issue_invoice("2027-01-02")
+    assert (spreadsheet.deducted(), billing.open_amounts()) == (240_00, {CREDIT: "0.00", LATE: "0.00"})
 
 
 def test_what_moves_to_another_credit_after_the_invoice_is_not_paid_twice(billing):
