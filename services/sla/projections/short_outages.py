@@ -23,9 +23,12 @@ def changes_nothing(view: SubscriptionView, since: int) -> bool:
     They do if there was a calm instant shortly before, nothing after it was concluded, and all downtime after
     it is too short for a credit. The answer holds for the subscription's whole cohort.
     """
-    end = known_until(view) + 1
+    end, uses = known_until(view) + 1, view.uses
+    if uses.requests and end <= (closed_until(view) or 0) + 1 <= since:
+        return True  # a count in an open month, of targets that nobody has probed since the last close
     since = min(since, end)
-    start = max(since - DAY, _concluded_until(view))
+    # Standing windows can last for days, and no instant in them is calm.
+    start = max(since - (7 * DAY if uses.windows else DAY), _concluded_until(view))
     if start >= since or _targets_changed_lately(view, since, end):
         return False
     first_day, down_ms = calendar.local_date(start, view.zone), 0

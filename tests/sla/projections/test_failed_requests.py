@@ -15,7 +15,7 @@ from shared.terms.model import (
     MaintenanceLimit,
 )
 from shared.time import HOUR, MINUTE, parse_instant
-from tests.sla.other_terms import promise, run_november, tiers, uptime
+from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
 from tests.sla.story import (
     Story,
     announced,
@@ -79,6 +79,13 @@ def test_each_date_is_rounded_by_itself(at, ms):
 def test_failures_in_maintenance_use_its_limit(limit, minutes):
     recorded = announced(*lasting(AT, 4 * HOUR)), counted(AT, 300, 2, 1)
     assert down_ms(*recorded, maintenance=Maintenance(True, 0, limit=limit)) == minutes * MINUTE
+
+
+def test_a_target_that_nobody_probes_is_measured_only_where_it_was_counted():
+    story = subscribed(promise(uptime(measure="requests")))
+    assert story.at("2026-11-11 00:00").record(counted(AT, 60, 10, 1)) == []
+    (month,) = months(story.pass_time("2026-12-02 00:00"))
+    assert (month.unmeasured_ms, month.uptime_percent) == (719 * HOUR, "90.000")
 
 
 def test_impossible_counts_are_rejected():
