@@ -61,7 +61,10 @@ def read_business_hours(text: str) -> tuple[Interval, ...]:
             raise unreadable from None
         end = "24:00" if end == "00:00" != start else end
         if end <= start:
-            raise UnreadableValue("hours_order", text, "must end after they begin, at 24:00 at the latest")
+            advice = "put hours after midnight under the next day"
+            raise UnreadableValue(
+                "hours_order", text, f"must end after they begin, at 24:00 at the latest; {advice}"
+            )
         if re.match(r"[1-9](?!\d)[^ap]*$", typed[0]):  # 1-5 pm, or 8-12, 1-5, is not meant to begin at night
             afternoon = f"{int(start[:2]) + 12}{start[2:]}"
             if ("p" in typed[1] and afternoon < end) or (intervals and start < intervals[-1][0]):

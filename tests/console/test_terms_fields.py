@@ -50,7 +50,12 @@ def test_what_is_not_changed_stays_the_same(minutes: int) -> None:
         ("target_percent", "most", "Enter a number from 0 to 100."),
         ("target_percent", "NaN", "Enter a number from 0 to 100."),
         ("sat", "morning", "Enter hours such as 08:00-17:00."),
-        ("sat", "12:00-08:00", "The end time must be after the start time and no later than 24:00."),
+        (
+            "sat",
+            "12:00-08:00",
+            "The end time must be after the start time and no later than 24:00. "
+            "Enter hours after midnight under the next day.",
+        ),
         (
             "holidays",
             "2027-08-01\n1 August",

@@ -123,6 +123,8 @@ TRAPS = {
     "`zone: base`",
     "plan_lacks_holidays": "lacks {count} of the base's holidays, such as {day}, so deadlines run on them; "
     "to follow the base, write `holidays: base`",
+    "plan_lacks_windows": "the plan lacks the base's windows, so downtime in them counts; to follow the "
+    "base, add `windows: base`",
     "plan_lacks_promise": "the base promises this, but the plan's own section leaves it out; to follow the "
     "base, add `{key}: base`",
     "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "

@@ -295,6 +295,12 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
             in_base, in_plan = getattr(base, section), getattr(own, section)
             if in_base and in_plan and getattr(in_base, key) and not getattr(in_plan, key):
                 yield Finding("plan_lacks_promise", ("plans", name, section, key), {"key": key}, name)
+        if base.uptime and own.uptime and base.uptime.maintenance.windows:
+            maintenance = own.uptime.maintenance
+            if maintenance.excluded and not maintenance.windows:
+                yield Finding(
+                    "plan_lacks_windows", ("plans", name, "uptime", "maintenance", "windows"), {}, name
+                )
 
 
 def _check_plan_hours(terms: Terms, earlier: Sequence[Terms]) -> Iterator[Finding]:

@@ -48,7 +48,7 @@ terms:
         target_percent: 99.95
         close_after_hours: base
         bridge_hours: base
-        maintenance: {excluded: base, notice_hours: 72}
+        maintenance: {excluded: base, notice_hours: 72, windows: {sat: 01:00-03:00}}
         credit: {rule: tiers, tiers: [{below_percent: 99.95, percent_of_fee: 25}]}
         measure: requests
         termination: base

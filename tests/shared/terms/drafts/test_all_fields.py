@@ -61,6 +61,7 @@ def test_the_plans_of_a_template_follow_the_hours_of_its_base(read, form):
     [
         ("5bd", "", 31, "is empty; write a time like 4h, or null"),
         ("{sun: 02:00-04:00}", "", 14, "is empty"),
+        ("02:00-04:00", "22:00-02:00", 14, "under the next day"),
         ("CHF: 1000", "CHF: EUR 1000", 36, "as an amount in CHF"),
         ("CHF: 1000", "eur: 1000", 37, "must be given once"),
         ("CHF: 1000", "CHX: 1000", 36, "is not a currency"),
@@ -122,6 +123,7 @@ def test_a_refusal_of_json_has_a_code_and_a_plan_for_the_console(read, path, val
         ("week: base", f"week: {dict.fromkeys(WEEKDAYS[:5], '8-17')}", "plan_keeps_old_hours"),
         ("holidays: base", "holidays: []", "plan_lacks_holidays"),
         ("resolution: base", "", "plan_lacks_promise"),
+        (", windows: {sat: 01:00-03:00}", "", "plan_lacks_windows"),
         ("zone: base", "", "plan_lacks_zone"),
         ("percent_of_fee: 100", "percent_of_fee: 24", "cap_below_tier"),
         ("quota: base", "credits: {}", "late_credit_without_cap"),
