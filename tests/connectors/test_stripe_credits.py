@@ -670,5 +670,5 @@ def test_a_late_and_a_capped_credit_are_items_and_after_the_end_credit_notes(ven
     items = account.stored["invoiceitems"].values()
     assert by_amount((-one["amount"] / 100, one["description"]) for one in items) == TEXTS
     vendor.billing.cancel("2026-12-02", "sub_1")
-    assert vendor.run(DAY) is None
+    assert vendor.run(3 * HOUR) is None
     assert (vendor.items(), sum(vendor.notes()), vendor.verify()) == ([], 240_00, [])

@@ -27,6 +27,7 @@ from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.money import Amount
 from shared.time import Instant
+from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing, credit
 from tests.billing.transfers.test_connectors import transfer
@@ -398,3 +399,12 @@ def test_an_old_series_is_refused_and_a_new_one_warned_of(
     first, *rest = diagnose(TrytonSettings(url="http://127.0.0.1/garant", password=SecretStr("x")))
     assert text in first.text
     assert ["account_invoice" in one.text for one in rest] == ([] if series < "6" else [True])
+
+
+def test_a_late_and_a_capped_credit_say_what_they_are_for(billing, tryton, customer, books):
+    draft = customer.draft("2026-12-01", MONTH)
+    november(billing, capped_terms(), "T-1", account=customer.code)
+    assert transfer(billing, tryton) is None
+    credits = [["invoice", "=", draft], ["quantity", "<", 0]]
+    lines = books.client.search("account.invoice.line", credits, ["unit_price", "description"])
+    assert by_amount((one["unit_price"]["decimal"], one["description"]) for one in lines) == TEXTS
