@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.outages import outage_period
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import GrantedCredit, SubscriptionHistory
 from shared import calendar
@@ -48,7 +49,7 @@ def _period_key(first: date, months: int, ends_on: date | None, zone: str) -> Cr
 
 
 def outage_key(start: int) -> CreditKey:
-    return CreditKey(start, "outage", format_instant(start), start)
+    return CreditKey(start, "outage", outage_period(start), start)
 
 
 def response_key(ticket: str, due_at: int) -> CreditKey:
