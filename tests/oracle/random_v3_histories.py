@@ -90,6 +90,8 @@ def _outage_at_a_window(builder: HistoryBuilder, start: Event) -> None:
 def _counts(builder: HistoryBuilder) -> None:
     """Counts that touch or overlap, often around a correction or a maintenance; a few are invalid."""
     rng = builder.rng
+    for event in [event for _, event in builder.recorded if event["type"] == "DowntimeCorrected"][1::2]:
+        event["imported"] = True
     marked = [parse(event["starts_at"]) for _, event in builder.recorded if "starts_at" in event]
     since = rng.choice((builder.instant(), rng.choice(marked or [builder.start]) - MINUTE))
     for _ in range(rng.choice((1, 2, 4))):

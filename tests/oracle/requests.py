@@ -28,6 +28,8 @@ def count_at(history: History, target: str, instant: int) -> tuple[int, Fraction
     if len(over) > 1:
         history.reached.add("overlapping counts")
     for correction in history.corrections.get(target, []):
+        if correction.get("imported"):
+            continue
         if parse(correction["starts_at"]) <= instant < parse(correction["ends_at"]):
             history.reached.add("corrected count")
             return None

@@ -64,7 +64,7 @@ def counts_between(
     timeline: Timeline, start: int, end: int, zone: str, terms_of: Callable[[date], TermsVersion]
 ) -> list[Count]:
     """The counts that decide within [start, end), cut at dates: those of months that are measured by
-    requests, where no correction overrules them."""
+    requests, where no correction overrules them. Imported history only stands in for the probes."""
     counts = [
         replace(one, starts_at=since, ends_at=until)
         for one in timeline.counts[_overlapping(timeline.counts, start, end)]
@@ -72,7 +72,8 @@ def counts_between(
         if (uptime := terms_of(calendar.month_of(day)).terms.uptime) and uptime.measure == "requests"
     ]
     for correction in timeline.corrections[bisect_right(timeline.corrections, start, key=_ends_at) :]:
-        _replace(counts, correction.starts_at, correction.ends_at, [])
+        if not correction.imported:
+            _replace(counts, correction.starts_at, correction.ends_at, [])
     return counts
 
 

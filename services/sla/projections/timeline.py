@@ -56,6 +56,7 @@ class TimelineCorrection(Struct, frozen=True, array_like=True, gc=False):
     ends_at: int
     state: State
     number: int
+    imported: bool = False
 
 
 class PlannedMaintenance(Struct, array_like=True, gc=False):
@@ -178,7 +179,9 @@ def add_correction(timeline: Timeline, event: DowntimeCorrected) -> int:
     if event.ends_at == event.starts_at:
         return NEVER
     number = len(timeline.corrections)
-    correction = TimelineCorrection(event.at, event.starts_at, event.ends_at, event.state, number)
+    correction = TimelineCorrection(
+        event.at, event.starts_at, event.ends_at, event.state, number, event.imported
+    )
     insort(timeline.corrections, correction, key=_ends_at)
     since = timeline.corrected_since
     timeline.corrected_since = int(event.starts_at) if since is None else min(since, int(event.starts_at))

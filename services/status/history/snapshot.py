@@ -31,7 +31,7 @@ def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms
     """The projection saved at `path`, or a new one where that cannot be used."""
     state: ProjectionState | None = None
     try:
-        state = _check_terms(decode_snapshot(path.read_bytes()))
+        state = _check_imports(_check_terms(decode_snapshot(path.read_bytes())))
     except FileNotFoundError:
         log.info("status.snapshot.none", path=str(path), next="reads all events")
     except (ValueError, msgspec.DecodeError, OSError) as error:
@@ -47,6 +47,14 @@ def _check_terms(state: ProjectionState) -> ProjectionState:
     terms, read = state.journal.terms, state.journal.positions.get(f"{TERMS_EVENTS.name}/0", 0)
     if terms.known_form < LATEST_FORM and len(terms.published) < read:
         raise ValueError(f"an earlier release has skipped a record of {TERMS_EVENTS.name}")
+    return state
+
+
+def _check_imports(state: ProjectionState) -> ProjectionState:
+    """Raises ValueError where an earlier release has stored imports like corrections, which hide counts."""
+    for target in state.targets.values():
+        if target.imported and not any(one.imported for one in target.timeline.corrections):
+            raise ValueError("an earlier release has not marked imported history")
     return state
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import date
 
 import pytest
+from msgspec.structs import replace
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.findings import findings_since
@@ -59,6 +60,12 @@ def test_intervals_weigh_the_same_whatever_their_volume_and_earn_the_credit():
 )
 def test_corrections_beat_the_last_count_which_beats_the_probes(recorded, minutes):
     assert down_ms(*recorded, outages=[lasting(AT, HOUR)]) == minutes * MINUTE
+
+
+@pytest.mark.parametrize(("state", "minutes"), [("up", 4), ("down", 4 + 20)])
+def test_counts_beat_imported_history_in_either_order(state, minutes):
+    both = replace(corrected(*lasting(AT, HOUR), state), imported=True), counted(AT, 40, 10, 1)
+    assert down_ms(*both) == down_ms(*reversed(both)) == minutes * MINUTE
 
 
 def test_terms_that_measure_time_ignore_counts():

@@ -5,10 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from services.status.history.snapshot import encode_snapshot, open_projection
 from shared.security.private_files import write_atomically
-from tests.sla.story import instant, observed, published, state, terms_with
+from tests.sla.story import corrected, instant, observed, published, state, terms_with
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 
 NOW = "2026-11-20 10:10"
@@ -36,6 +37,16 @@ def test_a_page_goes_on_from_its_snapshot(tmp_path: Path) -> None:
         each.record(state("2026-11-20 10:05", "down"))
     assert after.at(NOW) == before.at(NOW)
     assert [one.name for one in tmp_path.iterdir()] == ["status.snapshot"]
+
+
+@pytest.mark.parametrize("marked", [True, False])
+def test_a_snapshot_is_used_only_if_its_imports_are_marked(tmp_path, marked):
+    imported = replace(corrected("2026-11-02 00:00", "2026-11-03 00:00", "up", NOW), imported=True)
+    saved = page().record(imported).projection.state
+    corrections = saved.targets["app"].timeline.corrections
+    corrections[0] = replace(corrections[0], imported=marked)
+    write_atomically(tmp_path / "status.snapshot", encode_snapshot(saved))
+    assert bool(reopened(tmp_path / "status.snapshot").projection.positions) == marked
 
 
 def test_a_target_that_becomes_public_has_its_history(tmp_path: Path) -> None:
