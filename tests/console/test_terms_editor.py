@@ -183,6 +183,10 @@ def test_every_field_comes_back_from_the_browser_as_it_was_published(browser, st
         page.goto("/terms/versions/a&b")
         page.get_by_role("link", name="Start from these terms").click()
         page.get_by_label("Effective date").fill("2099-01-01")
+        page.set_viewport_size({"width": 360, "height": 740})
+        unit = page.locator("[name=resolution-cloud-moderate-unit]")
+        shown = unit.evaluate("select => select.offsetWidth")
+        assert shown >= unit.evaluate("select => (select.style.minWidth = 'max-content', select.offsetWidth)")
         for name in plans:
             press(page, name)
             press(page, "Back to base terms")
