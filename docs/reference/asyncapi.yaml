@@ -2604,7 +2604,8 @@ components:
       - journal
     DowntimeCorrected:
       title: DowntimeCorrected
-      description: '`imported`: it is history from a former monitor. It counts the same, but is no news to anybody.'
+      description: '`imported`: it is history from a former monitor. It is no news to anybody, and counts the same,
+        except that counted requests overrule it.'
       type: object
       properties:
         type:

@@ -24,7 +24,8 @@ class MaintenanceCancelled(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """`imported`: it is history from a former monitor. It counts the same, but is no news to anybody."""
+    """`imported`: it is history from a former monitor. It is no news to anybody, and counts the same, except
+    that counted requests overrule it."""
 
     target: Id
     starts_at: Instant

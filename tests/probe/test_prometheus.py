@@ -21,6 +21,7 @@ from services.probe.app import check_location
 from services.probe.check_result import CheckResult
 from services.probe.check_runner import check_once, probes_of
 from services.probe.config import Configuration, parse
+from services.probe.prometheus.config import RequestQueries
 from services.probe.prometheus.readings import Reading, read_series, unknown
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 from services.sla.projections.state_confirmation import Effects, TargetStatus, apply_slot
@@ -278,7 +279,8 @@ async def test_one_query_a_slot_serves_all_targets_and_nothing_is_probed():
 
 def test_the_configurations_in_the_manual_are_valid():
     page = (Path(__file__).parents[2] / "docs" / "how-to" / "prometheus.md").read_text()
-    file, chart = re.findall(r"```yaml\n(.*?)```", page, re.S)
+    file, requests, chart = re.findall(r"```yaml\n(.*?)```", page, re.S)
+    assert RequestQueries(**yaml.safe_load(requests)["requests"]).interval_s == 300
     (probe,) = probes_of(parse(file, "agent.yaml"), "monitoring")
     assert f'probe_success{{instance="{probe.prometheus.instances[0]}"}}' in file
     assert parse(yaml.safe_dump(yaml.safe_load(chart)["probe"]["config"]), "values.yaml").prometheus

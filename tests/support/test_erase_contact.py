@@ -327,7 +327,7 @@ NOT_PERSONAL = {
     "outgoing_emails": "id purpose account ticket contact notification message_id state reason return_token"
     " author",
     "tickets": "ticket account subscription contact language origin severity kind status response assignee"
-    " assigned_by moved_to",
+    " assigned_by moved_to resolution",
     "ticket_events": "ticket idempotency_key event author",
     "staff": "person name email",
     "staff_links": "digest person browser_digest",

@@ -122,7 +122,7 @@ commonLabels has {{ $label }}, which the chart sets: remove it
 {{- end }}
 {{- $seen := dict }}
 {{- range $agent := $agents }}
-{{- range $v.probe.config.prometheus }}
+{{- range ($v.probe.config).prometheus }}
 {{- if and .requests (eq .location $agent.location) (not $agent.kafkaSecret) (ne (include "garant.kafkaProtocol" $) "PLAINTEXT") }}
 probe.agents has location {{ .location }}, which counts requests: set its kafkaSecret to a Secret with the login of the Kafka user {{ $v.kafka.prefix }}garant-requests
 {{- end }}

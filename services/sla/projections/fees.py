@@ -74,5 +74,6 @@ def by_share(
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
     fields = {"percent_of_fee": str(share.percent_of_fee), "fee": str(fee / 100)}
-    exact = fee * Fraction(share.percent_of_fee or 0) / 100 * len(days)
+    percent = Fraction(share.percent_of_fee or 0) * len(days)
+    exact = fee * percent / 100
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}
