@@ -21,6 +21,7 @@ from services.sla.audit.period_figures import period_figures
 from services.sla.audit.promise import Promise, describe_promise, describe_terms
 from services.sla.audit.recalculation import recalculate
 from services.sla.audit.request_sums import RequestSum, sum_requests
+from services.sla.audit.revision_causes import RevisionLine, list_revisions
 from services.sla.projections.availability import (
     DOWN_STATES,
     Span,
@@ -34,22 +35,19 @@ from services.sla.projections.credit_amounts import total_ms
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import Outage, find_outages, terms_of_outage
 from services.sla.projections.periods import idle_time, month_name
-from services.sla.projections.spans import by_month
 from services.sla.projections.standing_windows import standing_time
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at
 from shared import events
 from shared.calendar import day_start, local_date
 from shared.contracts.status.late_facts import LateFact
 from shared.errors import OperatorError
 from shared.events import Credit
-from shared.money import Amount
 from shared.terms.credit_periods import period_dates
 from shared.terms.model import Terms
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.terms.versions import TermsVersion
-from shared.time import HOUR, Instant, format_instant, parse_instant
+from shared.time import HOUR, Instant, parse_instant
 
 CONTEXT = HOUR
 """How much time before and after an outage is shown (ms)."""
@@ -88,18 +86,6 @@ class MaintenanceLine(Struct, frozen=True):
     starts_at: Instant
     ends_at: Instant
     excluded: str
-
-
-class RevisionLine(Struct, frozen=True):
-    """A revision of the credit, and what caused it."""
-
-    revision: int
-    recorded_at: Instant | None
-    cause: str
-    amount: Amount
-    total: Amount
-    reason: str | None = None
-    """The cause as a key for translations, where it is a cap, a ticket or a count of requests."""
 
 
 class Explanation(Struct, frozen=True):
@@ -219,7 +205,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         terms=terms,
         terms_used=describe_terms(credit.cause, version, view.bridge_ms(start) // HOUR),
         steps=calculation_steps(credit),
-        revisions=tuple(_revisions(view, revisions, replay)),
+        revisions=tuple(list_revisions(view, revisions, replay)),
         replay_agrees=None
         if replay.revisions is None
         else replay.revisions == [revision.data for revision in revisions],
@@ -406,96 +392,3 @@ def _explain_exclusion(version: TermsVersion, notice_ms: int, took_place: bool) 
     if not excludes_maintenance(rule, notice_ms):
         return f"no: announced less than {rule.notice_hours} h before"
     return "yes"
-
-
-def _revisions(
-    view: SubscriptionView, revisions: Sequence[CreditRevision], replay: ReplayedCredit
-) -> Iterator[RevisionLine]:
-    """Yields each revision with its cause.
-
-    Whatever is recorded first after a month's close or the end of the service window brings it about. Only a
-    second revision by the same entry then follows from its event.
-    """
-    due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
-    if tickets := view.subscription.late_tickets:  # their credits are concluded in months without uptime, too
-        months = by_month(min(one.due_at for one in tickets.values()), replay.history.recorded_at, view.zone)
-        due += [closes_at(view, month) for month, _, _ in months]
-    before: Credit | None = None
-    for revision in revisions:
-        credit = revision.credit
-        cause = replay.causes.get(credit.journal.offset)
-        recorded_at, event = (cause.recorded_at, cause.event) if cause else (None, None)
-        is_first = before is None or credit.journal.offset != before.journal.offset
-        if cause and is_first and any(cause.previous_at < at <= cause.recorded_at for at in due):
-            event = events.ClockAdvanced()
-        reason, before = _find_reason(event, before, credit), credit
-        text = _describe_cause(event) + _CAP_REASONS.get(reason or "", "")
-        yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
-
-
-_CAP_REASONS = {
-    "cap_taken": "; an earlier credit now uses more of the cap",
-    "cap_freed": "; an earlier credit now uses less of the cap",
-}
-_TICKET_NEWS: dict[type, str] = {
-    events.TicketOpened: "opened",
-    events.SeverityChanged: "reprioritised",
-    events.FirstResponseSent: "answered",
-    events.TicketClosed: "closed",
-    events.TicketReopened: "reopened",
-    events.TicketWithdrawn: "withdrawn",
-}
-
-
-def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
-    """Under the same contract, only earlier credits can change what is left under a cap."""
-    if isinstance(event, events.SubscriptionChanged | events.SubscriptionCancelled | events.TermsPublished):
-        return None
-    if credit.amount < 0 and "cap" in credit.calculation:
-        return "cap_taken"
-    if credit.amount > 0 and before and "cap" in before.calculation:
-        return "cap_freed"
-    if credit.cause != "response":
-        return "requests" if isinstance(event, events.RequestsCounted) else None
-    if isinstance(event, events.TicketEvent):
-        if credit.credit != f"{credit.subscription}/response/{event.ticket}":
-            return "other_ticket"
-        return "response" if isinstance(event, events.FirstResponseSent) else "ticket"
-    return "unanswered" if isinstance(event, events.ClockAdvanced) else None
-
-
-def _describe_cause(event: events.Event | None) -> str:
-    """Describes the event that caused a revision in a few words."""
-    match event:
-        case None:
-            return "an event that was rejected"
-        case events.ClockAdvanced():
-            return "a month closed, or the service window ended"
-        case events.TargetStateChanged():
-            return f"{event.target} {event.state} from {format_instant(event.at)}"
-        case events.TargetsObserved() | events.TargetObserved():
-            return f"targets observed until {format_instant(event.through)}"
-        case events.DowntimeCorrected():
-            if event.imported:
-                since = format_instant(event.starts_at)
-                return f"import by {event.author}: {event.target} {event.state} from {since}"
-            return f"correction by {event.author}: {event.reason}"
-        case events.MaintenanceAnnounced() | events.MaintenanceCancelled():
-            return f"maintenance {event.maintenance} of {event.target}"
-        case events.SubscriptionStarted():
-            return f"start of {event.subscription}"
-        case events.SubscriptionChanged():
-            return f"change of {event.subscription} from {event.effective_on}"
-        case events.SubscriptionCancelled(ends_on=None):
-            return f"cancellation of {event.subscription} withdrawn"
-        case events.SubscriptionCancelled():
-            return f"end of {event.subscription} on {event.ends_on}"
-        case events.TermsPublished():
-            return f"terms {event.version}, in force from {event.effective_on}"
-        case events.RequestsCounted():
-            since = format_instant(event.since)
-            return f"{event.failed} of {event.total} requests to {event.target} failed from {since}"
-        case _ if isinstance(event, events.TicketEvent) and type(event) in _TICKET_NEWS:
-            return f"ticket {event.ticket} {_TICKET_NEWS[type(event)]}"
-        case _:
-            return type(event).__name__
