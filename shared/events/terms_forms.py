@@ -87,3 +87,8 @@ def first_form(terms: Terms) -> int:
             continue
         return form
     return 2
+
+
+# msgspec prepares a class at its first use, and crashes the process if another thread uses it meanwhile.
+for _form in range(2, LATEST_FORM + 1):
+    msgspec.json.Decoder(in_form(Terms, _form))

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
+import sys
 from datetime import date
 from decimal import Decimal
 from functools import reduce
 from hashlib import sha256
+from typing import get_args
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
-from shared.events import TermsPublished, TermsPublishedV2, TermsPublishedV3, terms_event
+from shared.events import AnyTermsPublished, TermsPublished, TermsPublishedV2, TermsPublishedV3, terms_event
 from shared.events.codec import Undecodable, decode_event, encode
 from shared.events.terms_forms import LATEST_FORM, in_form
 from shared.terms.model import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan, Terms
@@ -169,3 +172,15 @@ def test_a_released_form_never_changes(form, digest):
         schema, object_hook=lambda one: {key: one[key] for key in sorted(one.keys() - {"description"})}
     )
     assert sha256(json.dumps(rules).encode()).hexdigest()[:12] == digest, "mark what is new with `Since`"
+
+
+def test_threads_of_a_new_process_can_decode_their_first_terms_at_once():
+    program = """
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from shared.events.codec import decode_event
+sys.setswitchinterval(1e-6)
+print(len({one.terms for one in ThreadPoolExecutor(8).map(decode_event, sys.stdin.buffer.readlines() * 8)}))
+"""
+    lines = b"\n".join(encode(kind("v", DAY, False, BUILT_IN)) for kind in get_args(AnyTermsPublished))
+    assert subprocess.check_output([sys.executable, "-c", program], input=lines) == b"1\n"
