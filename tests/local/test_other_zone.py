@@ -101,6 +101,7 @@ def test_months_credits_invoices_emails_and_pages_are_in_the_zone_of_the_terms(h
 
     monday = second + timedelta(days=7 - second.weekday())
     SUPPORT.put("/contacts/C-1", {"account": "A-1", "addresses": ["kiri@customer.example"], "language": "en"})
+    eventually(lambda: any(one["subscriptions"] for one in SUPPORT.get("/accounts")))
     asked = {"account": "A-1", "contact": "C-1", "severity": "down", "subject": "Down"}
     ticket = SUPPORT.post("/tickets", asked | {"received_at": format_instant(local(monday, 16, 30))})[
         "ticket"
