@@ -21,6 +21,8 @@ LATEST_FORM = 3
 
 def in_form(annotation: Any, form: int) -> Any:
     """A type of the model as `form` has it."""
+    if form == LATEST_FORM:
+        return annotation
     if isinstance(annotation, type) and issubclass(annotation, Struct):
         return _struct_in_form(annotation, form)
     origin, arguments = get_origin(annotation), get_args(annotation)

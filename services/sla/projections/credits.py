@@ -10,7 +10,7 @@ from datetime import date
 
 from msgspec.structs import asdict, replace
 
-from services.sla.projections.availability import SubscriptionView, month_bounds
+from services.sla.projections.availability import SubscriptionView, TermsUse, month_bounds
 from services.sla.projections.caps import apply_caps
 from services.sla.projections.credit_amounts import CreditAmount, no_credit
 from services.sla.projections.credit_keys import CreditKey, granted_like, month_key, outage_key, quarter_key
@@ -67,7 +67,10 @@ def on_change(view: SubscriptionView, day: date, now: int) -> list[MonthClosed |
     subscription = view.subscription
     if view.uses.caps and day > subscription.starts_on:  # a cap can be a share of a whole billing period
         day = calendar.term_of(day, subscription.starts_on, subscription.term_months)[0]
-    return update_credits(view, min(calendar.day_start(day, view.zone), unanswered_since(view)), now)
+    since = calendar.day_start(day, view.zone)
+    return update_credits(
+        view, min(since, unanswered_since(view)) if subscription.late_tickets else since, now
+    )
 
 
 def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthClosed | Credit]:
@@ -82,7 +85,7 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
     months: list[MonthClosed] = []
     periods: dict[CreditKey, CreditAmount] = {}
     quarters: dict[date, CreditAmount] = {}
-    uses = view.uses
+    uses = view.cache.get(TermsUse) or view.uses  # every month asks, so a call is saved
     for month, closed in items_since(subscription.months, first_month, by_key):
         figures, shortfall = findings.of_month(view, month)
         if uses.termination and right_to_terminate(view, month, figures):
