@@ -24,6 +24,7 @@ PURE_SHARED = (
         "shared/events",
         "shared/calendar.py",
         "shared/choices.py",
+        "shared/decoding.py",
         "shared/events/codec.py",
         "shared/money.py",
         "shared/events/target_lists.py",

@@ -20,6 +20,7 @@ import structlog
 from aiokafka import TopicPartition
 from msgspec import Struct
 
+from shared.decoding import decoded_in_threads
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.publish import send_record
 from shared.kafka.topic_reader import RecordsMissing, TopicReader, follow_partitions
@@ -52,6 +53,7 @@ class Piece(Struct, frozen=True, array_like=True):
     sha256: bytes
 
 
+@decoded_in_threads
 class Manifest(Struct, frozen=True, array_like=True):
     """A saved state: its version, the position that it reaches, and its pieces in order."""
 

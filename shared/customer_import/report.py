@@ -11,6 +11,7 @@ from typing import Literal
 from msgspec import Struct, json
 
 from shared.customer_import.findings import Finding
+from shared.decoding import decoded_in_threads
 from shared.events import SubscriptionEvent
 from shared.money import format_amount, parse_amount
 
@@ -29,6 +30,7 @@ class Change(Struct, frozen=True):
     after: str
 
 
+@decoded_in_threads
 class RowResult(Struct):
     """What becomes of one row. A row that has `problems` is refused as a whole, and has no `changes`."""
 

@@ -13,6 +13,7 @@ from typing import Annotated, Any, Union, get_args, get_origin
 import msgspec
 from msgspec import NODEFAULT, Struct, structs
 
+from shared.decoding import decoded_in_threads
 from shared.terms.model import Since, Terms
 
 LATEST_FORM = 3
@@ -91,6 +92,5 @@ def first_form(terms: Terms) -> int:
     return 2
 
 
-# msgspec prepares a class at its first use, and crashes the process if another thread uses it meanwhile.
 for _form in range(2, LATEST_FORM + 1):
-    msgspec.json.Decoder(in_form(Terms, _form))
+    decoded_in_threads(in_form(Terms, _form))

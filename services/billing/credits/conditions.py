@@ -10,6 +10,7 @@ from typing import Any, Literal
 
 from msgspec import Struct, convert
 
+from shared.decoding import decoded_in_threads
 from shared.events import Credit
 
 
@@ -17,6 +18,7 @@ class _Claim(Struct):
     until: date | None
 
 
+@decoded_in_threads
 class _Calculation(Struct):
     claim: _Claim | None = None
     at_end: Literal["owed", "forfeited"] = "owed"

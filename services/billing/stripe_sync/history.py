@@ -14,6 +14,7 @@ from typing import Literal
 from msgspec import Struct
 
 from shared.calendar import local_date, term_of
+from shared.decoding import decoded_in_threads
 from shared.money import round_half_up
 from shared.time import LAST_YEAR, SECOND
 
@@ -71,6 +72,7 @@ class Invoiced(Struct, frozen=True):
     discounts: frozenset[str]
 
 
+@decoded_in_threads
 class History(Struct, frozen=True, omit_defaults=True):
     """`versions` are in order, by the time from which each applies; what precedes `first_read_at` is assumed.
     `discounts` are by id, in the order in which they apply. `customer` has the billing details. One

@@ -20,6 +20,7 @@ from msgspec import Struct, structs
 
 from services.console.access.people import Person, Role
 from shared.clock import Clock
+from shared.decoding import decoded_in_threads
 from shared.time import HOUR, MINUTE, SECOND
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR
@@ -28,6 +29,7 @@ _RENEW_AFTER_MS = MINUTE
 _ALGORITHMS = ["HS256"]
 
 
+@decoded_in_threads
 class Session(Struct, frozen=True):
     """`started_at` and `used_at` in ms."""
 

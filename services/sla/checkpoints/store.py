@@ -25,6 +25,7 @@ from services.sla.fetching.range_reader import RangeReader
 from services.sla.projections.history import STATE_VERSION
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.state_store import PIECE_BYTES, SOURCE, Piece
+from shared.decoding import decoded_in_threads
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
@@ -68,6 +69,7 @@ class Reach(Struct, frozen=True, array_like=True):
     sha256: bytes
 
 
+@decoded_in_threads
 class Catalog(Struct, frozen=True, array_like=True):
     """All that is kept for a journal partition, and for the partition of sla.credits with the same number."""
 

@@ -21,6 +21,7 @@ from shared.calendar import month_of, next_month
 from shared.contracts.billing.customers import Customer, Party
 from shared.contracts.billing.seller import Seller
 from shared.contracts.support.profile import Brand
+from shared.decoding import decoded_in_threads
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
@@ -50,6 +51,7 @@ class DocumentLine(Struct, frozen=True):
     is_credit: bool = False
 
 
+@decoded_in_threads
 class InvoiceDocument(Struct, frozen=True):
     """An invoice or credit note. Amounts are hundredths; those of a credit note are above zero where the
     customer gets something.
