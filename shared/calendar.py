@@ -82,6 +82,12 @@ def next_day_start(day: date, zone_name: str) -> int:
     return day_start(day + _DAY, zone_name)
 
 
+def last_date_begun(ms: int, zone_name: str) -> date:
+    """The last date that has begun at instant `ms`. Clocks that go back over midnight show the one before."""
+    day = local_date(ms, zone_name)
+    return day + _DAY if ms >= next_day_start(day, zone_name) else day
+
+
 @lru_cache(maxsize=65_536)
 def month_of(day: date) -> date:
     """The first date of the month that contains `day`; months are represented by it."""

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from shared.events import Credit
 from shared.money import round_half_up
-from shared.terms.model import PerDay, Terms, Tiers
-from shared.terms.rules import reaches_uptime, tiers_above
+from shared.terms.model import Terms, Tiers
+from shared.terms.rules import pays_even_if_met, reaches_uptime, tiers_above
 
 
 class UptimeBasis(Struct, frozen=True):
@@ -38,7 +38,7 @@ def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None
     """The basis of an uptime credit under the `terms` of its plan; None for a credit that does not depend on
     the uptime, and for a withdrawn one."""
     rule = terms and terms.uptime and terms.uptime.credit
-    if credit.cause != "uptime" or not credit.total or (isinstance(rule, PerDay) and rule.even_if_met):
+    if credit.cause != "uptime" or not credit.total or (terms and pays_even_if_met(terms.uptime)):
         return None
     try:
         basis = convert(credit.calculation, UptimeBasis)

@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import Protocol
 
 from shared.calendar import quarter_of
-from shared.terms.model import Maintenance, OutageTerms, Tier, Tiers, UptimeTerms
+from shared.terms.model import Maintenance, OutageTerms, PerDay, Tier, Tiers, UptimeTerms
 from shared.terms.versions import TermsVersion
 from shared.time import DAY, HOUR, MINUTE
 
@@ -98,6 +98,11 @@ def counted_length(down_ms: int, uptime: UptimeTerms) -> int:
     if down_ms < uptime.min_outage_minutes * MINUTE:
         return 0
     return down_ms - down_ms % (uptime.step_minutes * MINUTE or 1)
+
+
+def pays_even_if_met(uptime: UptimeTerms | None) -> bool:
+    """Whether a period that kept the promise can earn a credit."""
+    return uptime is not None and isinstance(uptime.credit, PerDay) and uptime.credit.even_if_met
 
 
 def is_long_outage(down_ms: int, rule: OutageTerms | None) -> bool:

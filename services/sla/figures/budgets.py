@@ -44,7 +44,7 @@ from shared.contracts.answer import pydantic_model
 from shared.contracts.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
 from shared.errors import NotFound
 from shared.events import DowntimeCorrected
-from shared.terms.model import PerDay
+from shared.terms.rules import pays_even_if_met
 from shared.time import Instant
 
 # A page has up to a thousand budgets, so these skip the lookup of their models.
@@ -89,8 +89,7 @@ class TimeBudget:
         self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
         self.breach = None if self.is_missed else scenarios.first_below(self.promise.target_percent)
         self.longest_outage_ms = scenarios.further_ms(self.breach) - 1 if self.breach else None
-        pays_if_met = isinstance(self.promise.credit, PerDay) and self.promise.credit.even_if_met
-        earning = present if self.is_missed or pays_if_met else self.breach
+        earning = present if self.is_missed or pays_even_if_met(self.promise) else self.breach
         self.next_step = earning and scenarios.next_step(earning)
         self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0
         self.last_down_at = present.down_spans[-1][1] if present.down_spans else None
@@ -251,11 +250,11 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
     if view.uses.maintenance_limit and (
         view.uses.windows or any(each.maintenance for each in timelines.values())
     ):
-        since = _limit_counts_from(history, since)
+        since = _limit_counts_from(view, since)
     return calendar.quarter_of(since) if view.uses.quarters else since, calendar.add_months(first, count + 1)
 
 
-def _limit_counts_from(history: History, month: date) -> date:
+def _limit_counts_from(view: SubscriptionView, month: date) -> date:
     """The first month whose maintenance can have used a limit that still holds in `month`."""
     firsts = {
         "week": calendar.add_months(month, -1),
@@ -263,8 +262,7 @@ def _limit_counts_from(history: History, month: date) -> date:
         "quarter": calendar.quarter_of(month),
         "year": month.replace(month=1),
     }
-    promises = (terms.uptime for each in history.terms.accepted for terms in each.terms.of_all_plans())
-    return min(firsts[one.maintenance.limit.per] for one in promises if one and one.maintenance.limit)
+    return min(firsts[per] for per in view.uses.limit_periods)
 
 
 def compute_budgets(

@@ -13,10 +13,11 @@ from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
 from services.sla.figures.responses import resolution_of, response_outcome
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.credit_keys import granted_credits
+from services.sla.projections.fees import fee_between
 from services.sla.projections.history import History
 from services.sla.projections.periods import has_window
 from services.sla.projections.quota import count_work
-from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
+from services.sla.projections.subscriptions import SubscriptionHistory
 from shared import calendar
 from shared.money import round_half_up
 from shared.terms.credit_periods import is_credit_promised
@@ -96,11 +97,7 @@ def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) 
     """The running sum is rounded, not each month: the months of a term then add up to its price."""
     exact, counted = Fraction(0), 0
     for month, day, end in _in_service(subscription, present):
-        while day < end:
-            term_end = calendar.term_of(day, subscription.starts_on, subscription.term_months)[1]
-            until = min(end, term_end, *(each for each in subscription.prices.days if each > day))
-            exact += daily_rate(subscription, day) * (until - day).days
-            day = until
+        exact += fee_between(subscription, day, end, "days")
         total = round_half_up(exact)
         add_count(months[month].fees, subscription.currency, total - counted)
         counted = total

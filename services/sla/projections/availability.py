@@ -23,7 +23,7 @@ from services.sla.projections.maintenance import (
     announced_time,
     excluded_time,
 )
-from services.sla.projections.spans import by_date, join_equal, merge_overlaps
+from services.sla.projections.spans import clip_states, join_equal, merge_overlaps
 from services.sla.projections.standing_windows import standing_time, time_in_windows
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import NEVER, Timeline, TimelineSpan, TimelineState, spans_between
@@ -304,7 +304,8 @@ def availability_outside_maintenance(
         announced_time(timeline, start, end) if timeline.maintenance else [] for timeline in timelines
     ]
     if weeks := view.uses.windows:
-        excluded = [merge_overlaps(own + time_in_windows(weeks, start, end, view.zone)) for own in excluded]
+        standing = time_in_windows(weeks, start, end, view.zone)
+        excluded = [merge_overlaps(own + standing) for own in excluded]
     return _combine_targets(start, end, states, excluded)
 
 
@@ -315,7 +316,7 @@ def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[
     if has_counts := uses.requests and any(timeline.counts for timeline in timelines):
         # Whole dates, so that the pieces of a count do not depend on who asks.
         since = calendar.day_start(calendar.local_date(start, zone), zone)
-        _, _, until = next(by_date(end - 1, NEVER, zone))
+        until = calendar.next_day_start(calendar.last_date_begun(end - 1, zone), zone)
     states = [spans_between(timeline, since, until, view.bridge_ms) for timeline in timelines]
     excluded = [
         excluded_time(each, since, until, zone, view.terms_of) if each.maintenance else []
@@ -328,7 +329,7 @@ def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[
         return _combine_targets(start, end, states, excluded)
     counts = [counts_between(timeline, since, until, zone, view.terms_of) for timeline in timelines]
     spans = _combine_targets(since, until, apply_counts(states, counts, excluded), excluded)
-    return [(max(a, start), min(b, end), state) for a, b, state in spans if a < end and b > start]
+    return clip_states(spans, start, end)
 
 
 def _combine_targets(

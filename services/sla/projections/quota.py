@@ -38,7 +38,7 @@ def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions 
     instants = [] if next_year is None else [calendar.day_start(next_year, zone)]
     if subscription.quota_years:
         today, end = (
-            _today(subscription.evaluated_at, zone),
+            calendar.last_date_begun(subscription.evaluated_at, zone),
             _end(subscription, max(subscription.quota_years)),
         )
         new_prices = [day for day in subscription.prices.days if today < day < end]
@@ -51,7 +51,7 @@ def on_due(
 ) -> list[QuotaEvent]:
     """Returns what happens at `due` (ms): a year opens, or a higher price applies."""
     now = subscription.evaluated_at = max(subscription.evaluated_at, due)
-    next_year, today = _next_year(subscription, terms), _today(now, terms.zone)
+    next_year, today = _next_year(subscription, terms), calendar.last_date_begun(now, terms.zone)
     if next_year is None or next_year > today:
         return update_quota(subscription, tickets, terms, calendar.local_date(due, terms.zone), now)
     quota, version = _quota(subscription, next_year, terms, today)
@@ -72,7 +72,7 @@ def update_quota(
 ) -> list[QuotaEvent]:
     """Returns what differs at `now` (ms) after price, plan, terms or service window changed from `since`."""
     events: list[QuotaEvent] = []
-    today = _today(now, terms.zone)
+    today = calendar.last_date_begun(now, terms.zone)
     for starts_on, year in sorted(subscription.quota_years.items()):
         if _end(subscription, starts_on) <= since:
             continue
@@ -265,12 +265,6 @@ def _last_change(subscription: SubscriptionHistory, terms: TermsVersions) -> dat
 
 def _year_of(subscription: SubscriptionHistory, day: date) -> date:
     return calendar.term_of(day, subscription.starts_on, _MONTHS)[0]
-
-
-def _today(now: int, zone: str) -> date:
-    """The last date that has begun at `now` (ms). Clocks that go back over midnight show the one before."""
-    day = calendar.local_date(now, zone)
-    return day + _DAY if now >= calendar.next_day_start(day, zone) else day
 
 
 def _end(subscription: SubscriptionHistory, starts_on: date) -> date:

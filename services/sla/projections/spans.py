@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from datetime import date, timedelta
+from datetime import date
 from typing import TypeVar
 
 from shared import calendar
@@ -22,6 +22,15 @@ def join_equal(spans: Iterable[tuple[int, int, State]]) -> list[tuple[int, int, 
         else:
             joined.append((start, end, state))
     return joined
+
+
+def clip_states(spans: list[tuple[int, int, State]], start: int, end: int) -> list[tuple[int, int, State]]:
+    """The parts of `spans` inside [start, end)."""
+    return [
+        (begins if begins > start else start, ends if ends < end else end, state)
+        for begins, ends, state in spans
+        if begins < end and ends > start and start < end
+    ]
 
 
 def overlay(
@@ -53,9 +62,7 @@ def merge_overlaps(spans: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
 def by_date(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
     """Cuts [start, end) at the ends of local dates."""
     while start < end:
-        day = calendar.local_date(start, zone)
-        if calendar.next_day_start(day, zone) <= start:  # clocks went back over midnight
-            day += timedelta(days=1)
+        day = calendar.last_date_begun(start, zone)
         until = min(end, calendar.next_day_start(day, zone))
         yield day, start, until
         start = until

@@ -7,7 +7,7 @@ from datetime import UTC, date, datetime
 from functools import lru_cache
 from itertools import pairwise
 
-from services.sla.projections.spans import by_date, merge_overlaps
+from services.sla.projections.spans import merge_overlaps
 from shared import calendar
 from shared.terms.model import WEEKDAYS, HolidayHours, Interval, SupportTerms, Week, minute_of_day
 from shared.time import DAY, MINUTE, SECOND
@@ -70,7 +70,7 @@ class WeeklyHours:
         """The closing time (ms) of the first open date after that of `start`."""
         zone = self._zone_name
         opened = self.after(calendar.next_day_start(calendar.local_date(start, zone), zone), 1) - 1
-        _, _, day_end = next(by_date(opened, opened + 2 * DAY, zone))
+        day_end = calendar.next_day_start(calendar.last_date_begun(opened, zone), zone)
         return self.spans(opened, day_end)[-1][1]
 
     def _day(self, number: int) -> tuple[list[Span], int]:

@@ -17,7 +17,7 @@ from operator import attrgetter
 from msgspec import Struct
 
 from services.sla.projections.sorted_dict import insert_sorted
-from services.sla.projections.spans import join_equal
+from services.sla.projections.spans import clip_states, join_equal
 from shared.events import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled, State
 
 NEVER = 1 << 60
@@ -226,7 +226,7 @@ def spans_between(
     spans = _reported_spans(timeline, start, end)
     if any(state is TimelineState.UNMEASURED for _, _, state in spans):
         spans = join_equal(_bridge(spans, bridge_ms))
-    spans = _clip(spans, start, end)
+    spans = clip_states(spans, start, end)
     if timeline.corrected_until <= start:
         return spans
     ending_later = timeline.corrections[bisect_right(timeline.corrections, start, key=_ends_at) :]
@@ -266,14 +266,6 @@ def _bridge(spans: list[TimelineSpan], bridge_ms: Callable[[int], int]) -> list[
         if state is TimelineState.UNMEASURED and between and end - start <= bridge_ms(start):
             bridged[index] = (start, end, TimelineState.DOWN)
     return bridged
-
-
-def _clip(spans: list[TimelineSpan], start: int, end: int) -> list[TimelineSpan]:
-    return [
-        (begins if begins > start else start, ends if ends < end else end, state)
-        for begins, ends, state in spans
-        if begins < end and ends > start and start < end
-    ]
 
 
 def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -> Iterator[TimelineSpan]:

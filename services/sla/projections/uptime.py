@@ -50,6 +50,7 @@ from shared.terms.rules import (
     left_out_ms,
     lowest_tier,
     measured_time,
+    pays_even_if_met,
     reaches_uptime,
     started_days,
 )
@@ -153,7 +154,7 @@ def month_shortfall(
     if judged.met is None or uptime is None:
         return None
     rule = uptime.credit
-    if judged.met and not (isinstance(rule, PerDay) and rule.even_if_met):
+    if judged.met and not pays_even_if_met(uptime):
         return None
     start, end = period_bounds(view, month)
     down_spans = clip([(a, b) for a, b, state in spans if state in DOWN_STATES], start, end)

@@ -77,7 +77,7 @@ def _uncapped_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: i
     down_ms, measured_ms = promise_rules.counted_length(minutes * MINUTE, uptime), period_days(uptime) * DAY
     days = promise_rules.started_days(down_ms)
     rule = uptime.credit
-    pays_if_met = isinstance(rule, PerDay) and rule.even_if_met
+    pays_if_met = promise_rules.pays_even_if_met(uptime)
     if outage is not None and promise_rules.is_long_outage(down_ms, outage):
         rule = outage.credit
     elif not pays_if_met and promise_rules.reaches_uptime(measured_ms, down_ms, uptime.target_percent):

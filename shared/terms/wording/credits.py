@@ -28,10 +28,6 @@ def has_credit(uptime: UptimeTerms) -> bool:
     return uptime.credit != Tiers(())
 
 
-def pays_even_if_met(uptime: UptimeTerms) -> bool:
-    return isinstance(uptime.credit, PerDay) and uptime.credit.even_if_met
-
-
 def describe_uptime_credit(
     locale: TermsLocale, uptime: UptimeTerms, outage: OutageTerms | None
 ) -> Iterator[Block]:

@@ -12,6 +12,7 @@ from datetime import date
 
 from shared.locales.locale import Language
 from shared.terms.model import Terms
+from shared.terms.rules import pays_even_if_met
 from shared.terms.wording import credits, support, uptime
 from shared.terms.wording.locale import terms_locale
 from shared.terms.wording.sections import Block, Section, SectionKey
@@ -55,7 +56,7 @@ def describe_terms(
     if own.quota is not None:
         blocks["quota"] = support.describe_quota(locale, own.quota)
     titles = {key: locale.text(f"title_{key}") for key in blocks}
-    if own.uptime and credits.pays_even_if_met(own.uptime):
+    if pays_even_if_met(own.uptime):
         titles["uptime_credit"] = locale.text("title_downtime_credit")
     sections = (Section(key, titles[key], tuple(its)) for key, its in blocks.items())
     return [one for one in sections if one.blocks]
