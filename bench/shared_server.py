@@ -7,10 +7,8 @@ the same interpreter; this checkout; and this checkout with ten times the subscr
 
 from __future__ import annotations
 
-import io
 import subprocess
 import sys
-import tarfile
 import tempfile
 from collections.abc import Iterator
 from datetime import date
@@ -20,6 +18,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from bench.baseline import ROOT, unpack_commit
 from bench.row import Row
 from shared import events
 from shared.events.codec import encode
@@ -27,7 +26,6 @@ from shared.money import Amount
 from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 
 RELEASE = "a31a384c"
-ROOT = Path(__file__).resolve().parents[1]
 _START = parse_instant("2026-01-01T00:00:00.000Z")
 _HOURS, _WEEK_HOURS = 8_800, 168
 _MIN_SPEEDUP, _MAX_GROWTH = 10, 11
@@ -81,7 +79,7 @@ def measure(subscriptions: int = 1_000, rounds: int = 3) -> dict[str, Any]:
         _write(many, 10 * subscriptions)
         empty.touch()
         runs = {"empty": (ROOT, empty), "few": (ROOT, few), "many": (ROOT, many)}
-        if _unpack_release(folder / "release"):
+        if unpack_commit(RELEASE, folder / "release"):
             runs["release"] = folder / "release", few
         for checkout, _ in runs.values():
             _replay(checkout, empty, folder)  # neither side is to pay for compiling its source
@@ -100,17 +98,6 @@ def _write(file: Path, subscriptions: int) -> None:
     with file.open("wb") as lines:
         for at, event in history(subscriptions):
             lines.write(b'{"recorded_at":"%b","event":%b}\n' % (format_instant(at).encode(), encode(event)))
-
-
-def _unpack_release(folder: Path) -> bool:
-    try:
-        command = ["git", "archive", RELEASE, "cli", "services", "shared"]
-        packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
-    except (OSError, subprocess.CalledProcessError):
-        return False
-    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(folder, filter="data")
-    return True
 
 
 def _replay(checkout: Path, file: Path, folder: Path) -> Cost:
