@@ -2641,6 +2641,11 @@ components:
         imported:
           type: boolean
           default: false
+        batch:
+          anyOf:
+          - $ref: '#/components/schemas/ImportBatch'
+          - type: 'null'
+          default: null
       required:
       - type
       - target
@@ -2820,6 +2825,23 @@ components:
       required:
       - date
       - hours
+    ImportBatch:
+      title: ImportBatch
+      description: So many different corrections have this `id`. They take effect together once all have arrived,
+        or five minutes after the last that did.
+      type: object
+      properties:
+        id:
+          type: string
+          maxLength: 200
+          minLength: 1
+        size:
+          type: integer
+          minimum: 1
+          maximum: 2147483647
+      required:
+      - id
+      - size
     JournalEntry:
       title: JournalEntry
       description: An entry of the journal, with the bytes of the event as they were published.

@@ -81,7 +81,7 @@ WRITER_LAG = Gauge(
 )
 NEXT_DUE = Gauge(
     "garant_sla_next_due_timestamp_seconds",
-    "When something next happens by time alone: to a month, a credit, a deadline or a quota",
+    "When something next happens by time alone: to a month, a credit, a deadline, a quota or an import",
     ["partition"],
 )
 TARGETS = Gauge("garant_sla_targets", "Targets of this instance by their current state", ["state"])

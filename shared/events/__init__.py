@@ -15,7 +15,12 @@ from shared.events.journal import (
     Source,
     TargetEvent,
 )
-from shared.events.operations import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled
+from shared.events.operations import (
+    DowntimeCorrected,
+    ImportBatch,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
+)
 from shared.events.probe import (
     MAX_CHECKS,
     MAX_EVIDENCE,

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
+from typing import Annotated
+
+from msgspec import Meta, Struct
 
 from shared.events.fields import Id, Text
 from shared.events.probe import State
@@ -23,6 +25,14 @@ class MaintenanceCancelled(Struct, frozen=True, tag=True, tag_field="type"):
     at: Instant
 
 
+class ImportBatch(Struct, frozen=True):
+    """So many different corrections have this `id`. They take effect together once all have arrived, or five
+    minutes after the last that did."""
+
+    id: Id
+    size: Annotated[int, Meta(ge=1, le=2**31 - 1)]
+
+
 class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """`imported`: it is history from a former monitor. It is no news to anybody, and counts the same, except
     that counted requests overrule it."""
@@ -35,3 +45,4 @@ class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_f
     author: Text
     at: Instant
     imported: bool = False
+    batch: ImportBatch | None = None

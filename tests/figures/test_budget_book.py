@@ -13,7 +13,7 @@ from shared.terms.model import Maintenance, PerDay, Tiers
 from shared.time import HOUR, MINUTE
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
-from tests.sla.story import announced, cancelled, instant, observed, started, state
+from tests.sla.story import announced, cancelled, corrected, in_batch, instant, observed, started, state
 
 
 def budgets(served):
@@ -45,6 +45,17 @@ def test_only_the_budgets_of_a_target_that_is_down_follow_the_time():
     assert {name: each.used_ms for name, each in budgets(served).items() if each != before[name]} == {
         "S-4": 11 * MINUTE
     }
+
+
+def test_a_budget_follows_an_import_once_its_batch_is_complete():
+    served = served_at("2026-11-10 08:00", promise())
+    outage = corrected("2026-11-05 00:00", "2026-11-05 01:00", "down")
+    used = []
+    for correction in in_batch(outage, corrected("2026-11-05 00:00", "2026-11-06 00:00", "up", target="db")):
+        served.story.record(correction)
+        served.catch_up()
+        used.append(budgets(served)["S-1"].used_ms)
+    assert used == [0, HOUR]
 
 
 def test_subscriptions_that_differ_in_price_and_anniversary_are_computed_together():

@@ -115,6 +115,10 @@ Caps, late credits, resolution and requests
     otherwise the order is that of the caps. Of the timers of one instant, those of resolutions come last.
 43. A miss counts towards `after` at once, also while the ticket is unanswered and its month is open.
 44. Failed requests end a lasting outage before them, as later downtime does in 3.
+Imports
+45. Corrections in a batch wait until no batch lacks any, and so do later corrections of their targets. The
+    wait also ends at a ClockAdvanced that comes a minute or more after the first one that came four minutes
+    or more after the last correction in a batch. Then all count as the event of that entry.
 """
 
 from collections.abc import Iterable
@@ -127,6 +131,7 @@ from tests.oracle.caps import apply_caps
 from tests.oracle.clock import DAY, parse, show
 from tests.oracle.credits import SubscriptionView, money
 from tests.oracle.history import TICKET_EVENTS, Event, History, active, is_valid, record_event, window
+from tests.oracle.imports import WaitingCorrections
 from tests.oracle.late_credits import creditable_tickets, late_credits, month_closes
 from tests.oracle.periods import months_due
 from tests.oracle.resolution import plan_resolution
@@ -178,6 +183,7 @@ class Oracle:
         self.missed: set[str] = set()  # the tickets for which ResponseMissed was emitted
         self.years: dict[str, dict[date, Year]] = {}  # subscription -> first day -> year
         self.notified: set[tuple[str, str]] = set()  # version and account
+        self.waiting = WaitingCorrections()
         self.now = 0
 
     def apply(self, line: Line) -> list[dict[str, Any]]:
@@ -188,12 +194,15 @@ class Oracle:
         if not is_valid(self.history, event, now):
             emitted.append({"type": "EventRejected", "source": line.get("source")})
             return emitted
-        record_event(self.history, event, now)
+        effective = self.waiting.admit(event, now)
+        for one in effective:
+            record_event(self.history, one, now)
         if event["type"] in TERMS_EVENTS and event["major"]:
             emitted += self._notices(event, self.history.local_date(now))
         if event["type"] in TICKET_EVENTS:
             emitted += self._apply_ticket_event(event["ticket"])
-        for subscription in self._affected_subscriptions(event):
+        affected = {name for one in effective for name in self._affected_subscriptions(one)}
+        for subscription in sorted(affected, key=self._sort_key):
             if event["type"] not in TICKET_EVENTS or creditable_tickets(self.history, subscription):
                 emitted += self._restate_uptime(subscription, now)
             emitted += self._restate_years(subscription, now)

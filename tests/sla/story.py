@@ -153,6 +153,12 @@ def corrected(
     )
 
 
+def in_batch(*corrections: events.DowntimeCorrected, name: str = "B-1") -> list[events.DowntimeCorrected]:
+    """The corrections as an import publishes them."""
+    batch = events.ImportBatch(name, len(corrections))
+    return [replace(one, imported=True, batch=batch) for one in corrections]
+
+
 def announced(
     starts_at: When,
     ends_at: When,

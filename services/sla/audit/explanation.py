@@ -205,7 +205,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         terms=terms,
         terms_used=describe_terms(credit.cause, version, view.bridge_ms(start) // HOUR),
         steps=calculation_steps(credit),
-        revisions=tuple(list_revisions(view, revisions, replay)),
+        revisions=tuple(list_revisions(view, revisions, replay, (start, end))),
         replay_agrees=None
         if replay.revisions is None
         else replay.revisions == [revision.data for revision in revisions],
@@ -333,9 +333,9 @@ def _corrections(
     for target in _targets(view, start, end):
         for journalled in replay.target_events.get(target, ()):
             event = journalled.event
-            if isinstance(event, events.DowntimeCorrected) and max(event.starts_at, start - margin) < min(
-                event.ends_at, end + margin
-            ):
+            if not isinstance(event, events.DowntimeCorrected) or replay.history.is_held(journalled.offset):
+                continue
+            if max(event.starts_at, start - margin) < min(event.ends_at, end + margin):
                 yield event
 
 

@@ -11,11 +11,16 @@ from services.sla.projections.availability import (
     SubscriptionView,
 )
 from services.sla.projections.spans import by_month
+from services.sla.projections.subscriptions import all_targets
+from services.sla.projections.timeline import NEVER
 from services.sla.projections.uptime import closes_at
 from shared import events
 from shared.events import Credit
 from shared.money import Amount
-from shared.time import Instant, format_instant
+from shared.time import DAY, Instant, format_instant
+
+_MOST_OUTAGES = 3
+"""So many of an import's outages are named."""
 
 
 class RevisionLine(Struct, frozen=True):
@@ -31,9 +36,12 @@ class RevisionLine(Struct, frozen=True):
 
 
 def list_revisions(
-    view: SubscriptionView, revisions: Sequence[CreditRevision], replay: ReplayedCredit
+    view: SubscriptionView,
+    revisions: Sequence[CreditRevision],
+    replay: ReplayedCredit,
+    span: tuple[int, int] = (-NEVER, NEVER),
 ) -> Iterator[RevisionLine]:
-    """Yields each revision with its cause.
+    """Yields each revision with its cause. The credit is for the time `span` (ms).
 
     Whatever is recorded first after a month's close or the end of the service window brings it about. Only a
     second revision by the same entry then follows from its event.
@@ -47,12 +55,44 @@ def list_revisions(
         credit = revision.credit
         cause = replay.causes.get(credit.journal.offset)
         recorded_at, event = (cause.recorded_at, cause.event) if cause else (None, None)
+        batch: list[events.DowntimeCorrected] = []
         is_first = before is None or credit.journal.offset != before.journal.offset
         if cause and is_first and any(cause.previous_at < at <= cause.recorded_at for at in due):
             event = events.ClockAdvanced()
+        elif cause and (batch := _find_batch(view, replay, credit.journal.offset)):
+            event = batch[-1]
         reason, before = _find_reason(event, before, credit), credit
-        text = _describe_cause(event) + _CAP_REASONS.get(reason or "", "")
+        text = _describe_batch(batch, *span) if batch else _describe_cause(event)
+        text += _CAP_REASONS.get(reason or "", "")
         yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
+
+
+def _find_batch(
+    view: SubscriptionView, replay: ReplayedCredit, offset: int
+) -> list[events.DowntimeCorrected]:
+    """The subscription's part of the batch that took effect at the entry `offset`, if one did: that entry is
+    the batch's last correction, which may be about any target, or the end of the wait for it."""
+    cause = replay.causes[offset]
+    if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
+        return []
+    own = sorted(
+        (one.offset, one.recorded_at, one.event)
+        for target in all_targets(view.subscription)
+        for one in replay.target_events.get(target, ())
+        if isinstance(one.event, events.DowntimeCorrected) and one.event.batch and one.offset <= offset
+    )
+    if not own or own[-1][1] < cause.recorded_at - DAY:
+        return []
+    return [event for _, _, event in own if event.batch == own[-1][2].batch]
+
+
+def _describe_batch(batch: Sequence[events.DowntimeCorrected], start: int, end: int) -> str:
+    """Names the import, and its outages between `start` and `end` (ms)."""
+    down = (one for one in batch if one.state == "down" and one.starts_at <= end and start <= one.ends_at)
+    outages = sorted({(one.starts_at, one.target) for one in down})
+    named = ", ".join(f"{target} down from {format_instant(at)}" for at, target in outages[:_MOST_OUTAGES])
+    more = f" and {len(outages) - _MOST_OUTAGES} more" if len(outages) > _MOST_OUTAGES else ""
+    return f"import by {batch[-1].author}: {named or 'no new outage in this time'}{more}"
 
 
 _CAP_REASONS = {

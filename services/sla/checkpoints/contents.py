@@ -74,6 +74,7 @@ def credit_state(history: History) -> CreditState:
         history.digest,
         history.sources,
         terms,
+        held=history.held,
     )
     return CreditState(
         encode_state(common),

@@ -46,13 +46,15 @@ from shared.events.codec import (
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
+from shared.time import Instant
 from shared.topics import CREDITS, JOURNAL
 
 _history = state_decoder(History)
 _subscription = state_decoder(SubscriptionHistory)
 _timeline = state_decoder(Timeline)
 _tickets = state_decoder(dict[str, TicketHistory])
-_ONLY_TIME = events.ClockAdvanced()
+_ONLY_TIME = events.TargetsObserved((), Instant(0))
+"""It changes nothing. A `ClockAdvanced` could end the wait for an import."""
 
 
 def replay_from_checkpoints(
@@ -219,8 +221,8 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
         case events.TargetsObserved():
             own = tuple(filter(targets.__contains__, event.targets))
             return replace(event, targets=own) if own else _ONLY_TIME
-        case events.TermsPublished():
-            return event
+        case events.TermsPublished() | events.ClockAdvanced() | events.DowntimeCorrected():
+            return event  # a batch counts the corrections of all targets
         case events.SubscriptionStarted() | events.SubscriptionChanged() | events.SubscriptionCancelled():
             return event if event.subscription == subscription else _ONLY_TIME
         case events.WorkLogged() | events.WorkCorrected():

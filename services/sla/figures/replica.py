@@ -23,12 +23,13 @@ from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
 from shared.events.codec import decode_entry_with_event
 from shared.kafka.blocking_reader import Record
+from shared.time import Instant
 
 log = structlog.get_logger()
 
 Listener = Callable[[History, DecodedEntry | None, Sequence[EmittedEvent]], None]
 """Gets a partition's history after an entry, the entry, and the events that it caused. The entry is None
-where its event cannot be decoded."""
+where its event cannot be decoded. Corrections that were held come a second time when they take effect."""
 
 
 class AccountIds(Struct):
@@ -84,18 +85,27 @@ class JournalReplica:
             if offset <= history.position:
                 return
             subscriptions, tickets = len(history.subscriptions), len(history.tickets)
+            held = history.held
             emitted = [event for event, _ in self._projections[partition].apply(offset, data, entry)]
             event = entry and entry.event
             if isinstance(event, SubscriptionStarted) and len(history.subscriptions) > subscriptions:
                 self._ids(event.account, partition).subscriptions.append(event.subscription)
             elif isinstance(event, TicketOpened) and len(history.tickets) > tickets:
                 self._ids(event.account, partition).tickets.append(event.ticket)
-            for listener in self._listeners:
-                try:
-                    listener(history, entry, emitted)
-                except Exception as error:  # the history is whole, but what the listener keeps is not
-                    self.generation += 1
-                    log.error("replica.listener.failed", offset=offset, error=str(error), exc_info=error)
+            if held is not None and history.held is None:
+                for correction in held.corrections.values():
+                    self._notify(history, DecodedEntry(Instant(history.recorded_at), None, correction), ())
+            self._notify(history, entry, emitted)
+
+    def _notify(self, history: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]) -> None:
+        for listener in self._listeners:
+            try:
+                listener(history, entry, emitted)
+            except Exception as error:  # the history is whole, but what the listener keeps is not
+                self.generation += 1
+                log.error(
+                    "replica.listener.failed", offset=history.position, error=str(error), exc_info=error
+                )
 
     @contextmanager
     def reading(self) -> Iterator[Mapping[int, History]]:

@@ -7,12 +7,13 @@ from hashlib import sha256
 import msgspec
 from msgspec import Struct
 
+from services.sla.projections.held_corrections import HeldCorrections
 from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.ticket_store import TicketStore
 from services.sla.projections.timeline_store import TimelineStore
 from shared.terms.versions import TermsVersions
 
-STATE_VERSION = 4
+STATE_VERSION = 5
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()
@@ -45,3 +46,9 @@ class History(Struct):
     targets: TimelineStore = msgspec.field(default_factory=TimelineStore)
     subscriptions: dict[str, SubscriptionHistory] = {}
     tickets: TicketStore = msgspec.field(default_factory=TicketStore)
+    held: HeldCorrections | None = None
+    """While an import is under way."""
+
+    def is_held(self, offset: int) -> bool:
+        """Whether the entry at `offset` is a correction that has not taken effect yet."""
+        return self.held is not None and offset in self.held.corrections

@@ -19,6 +19,7 @@ from services.sla.projections.availability import SubscriptionView, TermsUse
 from services.sla.projections.cohorts import Cohort, Cohorts
 from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.failed_requests import add_count, check_count
+from services.sla.projections.held_corrections import HeldCorrections
 from services.sla.projections.history import History, InvalidEvent, extend_digest
 from services.sla.projections.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.short_outages import changes_nothing
@@ -90,14 +91,16 @@ class SlaProjection:
             events.TargetDeclared: self._wrong_topic,
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,
-            events.ClockAdvanced: lambda _: (),
+            events.ClockAdvanced: self._clock_advanced,
         } | self._tickets.handlers
 
     @property
     def next_due(self) -> int | None:
         """When something will happen by time alone (ms): the journal then needs an entry."""
-        timer = self._timers.first
-        return None if timer is None else timer.at
+        timer, held = self._timers.first, self.history.held
+        if held is None:
+            return None if timer is None else timer.at
+        return held.due if timer is None else min(held.due, timer.at)
 
     def apply(
         self, offset: int, data: bytes, decoded: DecodedEntry | None = None
@@ -190,8 +193,36 @@ class SlaProjection:
 
     def _downtime_corrected(self, event: events.DowntimeCorrected) -> Sequence[EmittedEvent]:
         _check_order("a correction", event.starts_at, event.ends_at)
-        target = self._timeline(event.target)
-        return self._timeline_changed(event.target, target, timeline.add_correction(target, event))
+        history = self.history
+        if event.batch is None and not (history.held and history.held.has_target(event.target)):
+            return self._apply_corrections([event])
+        held = history.held = history.held or HeldCorrections()
+        held.add(history.position, event, history.recorded_at)
+        return self.release_corrections() if held.is_complete() else ()
+
+    def _clock_advanced(self, _: events.ClockAdvanced) -> Sequence[EmittedEvent]:
+        held = self.history.held
+        return self.release_corrections() if held and held.advance_clock(self.history.recorded_at) else ()
+
+    def release_corrections(self) -> Sequence[EmittedEvent]:
+        """Applies the corrections that are held, and returns the events that they cause. Only a preview may
+        call it between two entries."""
+        held, self.history.held = self.history.held, None
+        return self._apply_corrections(held.corrections.values() if held else ())
+
+    def _apply_corrections(self, corrections: Iterable[events.DowntimeCorrected]) -> Sequence[EmittedEvent]:
+        """Changes the timelines of all these corrections, and only then updates what depends on them."""
+        by_target: dict[str, int] = {}
+        for event in corrections:
+            target = self._timeline(event.target)
+            since = timeline.add_correction(target, event)
+            by_target[event.target] = min(since, by_target.get(event.target, NEVER))
+            self._store_timeline(event.target, target)
+        changed_since: dict[Cohort, int] = {}
+        for name, since in by_target.items():
+            for cohort in self._wake_cohorts(name):
+                changed_since[cohort] = min(since, changed_since.get(cohort, NEVER))
+        return self._update_cohorts(changed_since)
 
     def _maintenance_announced(self, event: events.MaintenanceAnnounced) -> Sequence[EmittedEvent]:
         _check_order("a maintenance", event.starts_at, event.ends_at)
@@ -220,11 +251,16 @@ class SlaProjection:
     def _timeline_changed(self, name: str, target: Timeline, since: int) -> Sequence[EmittedEvent]:
         """Stores a timeline that changed from `since` on (ms), and updates what depends on it."""
         self._store_timeline(name, target)
+        cohorts = self._wake_cohorts(name)
+        return self._update_cohorts(dict.fromkeys(cohorts, since)) if since < NEVER else ()
+
+    def _wake_cohorts(self, name: str) -> list[Cohort]:
+        """Returns the cohorts that depend on a target that has changed. None of their targets stays quiet."""
         cohorts = self._cohorts.depending_on(name)
         self._quiet.remove((name,))
         for cohort in cohorts:
             self._quiet.remove(cohort.targets)
-        return self._update_cohorts(dict.fromkeys(cohorts, since)) if since < NEVER else ()
+        return cohorts
 
     def _store_timeline(self, name: str, target: Timeline) -> None:
         self.history.targets[name] = target

@@ -45,10 +45,12 @@ class AccountHistory(Struct):
     terms: list[Line] = []
     """The accepted terms."""
     ignored: set[int] = set()
-    """The offsets of all entries that were rejected or were repeats. In a file without the other customers,
-    some of them would be accepted."""
+    """The offsets of all entries that were rejected, were repeats, or were held. In a file without the other
+    customers, some of them would be accepted."""
     conclusions: set[int] = set()
     """The offsets of the entries at which its months and credits were due, or changed."""
+    released: dict[int, list[events.DowntimeCorrected]] = {}
+    """Corrections that were held, by the offset of the entry at which they took effect."""
 
 
 def partitions_of(journal: Journal, account: str) -> list[int]:
@@ -73,7 +75,10 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
     for record in journal.read_partition(partition):
         data = record.value or b""
         entry = decode_entry_with_event(data)
+        held = history.held
         emitted, is_accepted = apply_entry(projection, record.offset, data, entry)
+        if held is not None and history.held is None:
+            own.released[record.offset] = list(held.corrections.values())
         for event in emitted:
             if not isinstance(event, events.EventRejected) and event.account == account:
                 results.add(event)
@@ -81,7 +86,7 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
                     own.conclusions.add(record.offset)
         if may_be_rescheduled := due <= history.recorded_at:
             own.conclusions.add(record.offset)
-        if entry is None or not is_accepted:
+        if entry is None or not is_accepted or history.is_held(record.offset):
             own.ignored.add(record.offset)
         elif isinstance(entry.event, events.TermsPublished):
             own.terms.append(Line(history.recorded_at, record.offset, entry.event))

@@ -68,7 +68,8 @@ def target_lines(
 
 
 def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
-    """Every entry of the partition. A rejected or repeated one only advances the clock."""
+    """Every entry of the partition. A rejected or repeated one only advances the clock. Corrections that
+    were held come where they took effect: a file has only a part of their batch."""
     recorded_at, watch = 0, ProbeWatch()
     for record in journal.read_partition(own.history.partition):
         if record.offset > own.history.position:
@@ -77,7 +78,8 @@ def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
         recorded_at = max(recorded_at, (entry or decode_entry(record.value or b"")).recorded_at)
         event = events.ClockAdvanced() if entry is None or record.offset in own.ignored else entry.event
         kind = StatedLine if watch.is_stated(event, record.headers.get(ORIGIN)) else Line
-        yield kind(recorded_at, record.offset, event)
+        for one in own.released.get(record.offset, (event,)):
+            yield kind(recorded_at, record.offset, one)
 
 
 def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[_Version]:
@@ -217,7 +219,7 @@ class _Targets:
         """Each version adds pieces for the time that no earlier one has shown."""
         add_correction(self._states[event.target].timeline, event)
         reason = IMPORTED if event.imported else CORRECTED
-        public = replace(event, target=self._names[event.target], reason=reason, author="")
+        public = replace(event, target=self._names[event.target], reason=reason, author="", batch=None)
         hidden: Spans = [(event.starts_at, event.ends_at)]
         for _, times, *_ in self._versions:
             for since, until in times.get(event.target, ()):

@@ -162,7 +162,8 @@ class _Finder:
         return [one for one in earlier if one.stated_at >= start] or earlier[-1:]
 
     def _so_far(self, facts: list[Fact]) -> list[Fact]:
-        return [one for one in facts if one.offset <= self._history.position]
+        history = self._history
+        return [one for one in facts if one.offset <= history.position and not history.is_held(one.offset)]
 
     def _read_target(self, name: str) -> tuple[list[Fact], list[Candidate]]:
         facts = self._so_far(self._facts.of_target(name))

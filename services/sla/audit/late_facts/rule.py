@@ -118,7 +118,9 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
 
 def _continues(one: Candidate, last: Candidate) -> bool:
     is_running_report = one.kind in ("state", "requests") and max(one.delay_ms, last.delay_ms) < DAY
-    return is_running_report or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
+    batch = getattr(one.fact.event, "batch", None)
+    is_same_batch = batch is not None and batch == getattr(last.fact.event, "batch", None)
+    return is_running_report or is_same_batch or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
 
 
 def _goes_back(one: Candidate, last: Candidate | None) -> bool:
