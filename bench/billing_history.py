@@ -209,6 +209,8 @@ def copy_originals(file: Path, engine: Engine, copies: int) -> None:
         driver: Any = connection.connection.driver_connection
         connection.execute(delete(email_switches))  # a new database has them
         for table in metadata.sorted_tables:
+            if table.name == "change_log":  # triggers fill it
+                continue
             names = ", ".join(f'"{one.name}"' for one in table.c)
             found = originals.execute(f"SELECT {names} FROM {table.name} ORDER BY rowid").fetchall()  # noqa: S608
             rows = found if table.name in _NOT_COPIED else _copy_rows(table, found, copies)

@@ -44,6 +44,7 @@ from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, Billin
 from services.billing.statements.api import statement_routes
 from services.billing.statements.emails.jobs import send_customer_emails
 from services.billing.statements.sources import Sources
+from services.billing.summaries import renew_summaries
 from services.billing.tables import (
     BILLING_DATABASE,
     BRANDS,
@@ -217,6 +218,7 @@ async def _issue_invoices(
     while True:
         settings = rules.settings()
         await asyncio.to_thread(rules.refresh)
+        await asyncio.to_thread(renew_summaries, engine, rules(), clock)
         issue = partial(issue_and_update_gauges, engine, rules(), clock, settings.issue_invoices, cache=cache)
         await run_round(issue, beat)
         beat()

@@ -1,23 +1,27 @@
 """What a round of invoicing needs to know of all subscriptions and the whole ledger.
 
-It follows from the append-only tables and the date, so it is read again only when they change. What depends
-on anything else, such as the time, an address or a closed month, is decided anew in each round.
+It follows from the append-only tables and the date, so only what changes is read again. What depends on
+anything else, such as the time, an address or a closed month, is decided anew in each round.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from datetime import date
+from functools import partial
 
 from msgspec import Struct
 from sqlalchemy import Connection
 
 from services.billing.customers.parties import InvoicingRules
-from services.billing.gauges import LedgerFigures, read_ledger_figures
+from services.billing.gauges import Figure, LedgerFigures, list_figures, sum_figures
 from services.billing.invoices.credit_notes import is_to_refund
-from services.billing.invoices.schedule import list_pending_ids
+from services.billing.invoices.schedule import find_pending_places
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.invoices.write_offs import list_to_write_off
 from services.billing.runtime.change_cache import ChangeCache
+from services.billing.tables import Among
 from shared.calendar import local_date
 from shared.time import Instant
 
@@ -33,19 +37,44 @@ class Backlog(Struct, frozen=True):
     """The subscriptions whose write-offs are not up to date."""
 
 
+class _Share(Struct, gc=False):
+    """A subscription's part in the backlog. `place` is that of its pending invoice, if it has one."""
+
+    place: str = ""
+    is_to_refund: bool = False
+    is_to_write_off: bool = False
+    figures: tuple[Figure, ...] = ()
+
+
 def read_backlog(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Backlog]
 ) -> Backlog:
-    """The backlog as of `now`. The `cache` is for these `rules` alone, in whatever time zone."""
+    """The backlog as of `now`. `cache` is that of earlier calls."""
     today = local_date(now, rules.zone)
+    reading = partial(_read_shares, connection, rules, today)
+    return cache.read_each(connection, lambda: (today, rules), reading, _sum_shares, now)
 
-    def read() -> Backlog:
-        unsettled = list(list_unsettled(connection, credits_only=rules.credits_only))
-        return Backlog(
-            list_pending_ids(connection, rules, today),
-            [one.subscription for one in unsettled if is_to_refund(one)],
-            read_ledger_figures(connection, unsettled, today),
-            list_to_write_off(connection, rules, today),
-        )
 
-    return cache.read(connection, now, (today, rules.zone, rules.credits_only), read)
+def _read_shares(
+    connection: Connection, rules: InvoicingRules, today: date, among: Among
+) -> dict[str, _Share]:
+    shares = defaultdict[str, _Share](_Share)
+    unsettled = list(list_unsettled(connection, credits_only=rules.credits_only, among=among))
+    for id, place in find_pending_places(connection, rules, today, among).items():
+        shares[id].place = place
+    for one in filter(is_to_refund, unsettled):
+        shares[one.subscription].is_to_refund = True
+    for id in list_to_write_off(connection, rules, today, among):
+        shares[id].is_to_write_off = True
+    for id, figure in list_figures(connection, unsettled, today, among):
+        shares[id].figures += (figure,)
+    return shares
+
+
+def _sum_shares(shares: Mapping[str, _Share]) -> Backlog:
+    return Backlog(
+        sorted((id for id, one in shares.items() if one.place), key=lambda id: shares[id].place),
+        [id for id, one in shares.items() if one.is_to_refund],
+        sum_figures(figure for one in shares.values() for figure in one.figures),
+        [id for id, one in shares.items() if one.is_to_write_off],
+    )

@@ -2,13 +2,54 @@
 
 from __future__ import annotations
 
-from services.billing.customers.parties import rates_for
+from collections.abc import Collection
+from datetime import date
+
+from sqlalchemy import Connection
+
+from services.billing.customers.parties import InvoicingRules, rates_for
 from services.billing.customers.vat import VatRate
+from services.billing.invoices.schedule import list_pending_invoices
+from services.billing.subscriptions.state import Subscription
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.subscriptions.target_dependents import list_targets
+from shared.calendar import day_start
 from shared.contracts.billing.customers import Party
 from shared.contracts.billing.seller import SWISS_RATES, RateFrom, Seller
+from shared.contracts.billing.subscriptions import DependentResponse, TargetDependentsResponse
 
 SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
+MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30_000
+"""They have no effect: the overview is always up to date."""
 
 
 def seller_rates_for(self: Seller, customer: Party | None) -> tuple[VatRate, ...]:
     return rates_for(self, customer)
+
+
+def find_dependents(
+    connection: Connection, targets: Collection[str], day: date, *, or_later: bool = False
+) -> dict[str, list[Subscription]]:
+    """The subscriptions that depend on each of `targets` on `day`, or with `or_later` later, by id."""
+    found: dict[str, list[Subscription]] = {target: [] for target in targets}
+    for _, subscription in sorted(read_subscriptions(connection).items()):
+        for target in found.keys() & list_targets(subscription, day, or_later=or_later):
+            found[target].append(subscription)
+    return found
+
+
+def describe_dependents(
+    target: str, dependents: list[Subscription], limit: int = 20
+) -> TargetDependentsResponse:
+    first = [
+        DependentResponse(subscription=one.id, account=one.started.account) for one in dependents[:limit]
+    ]
+    return TargetDependentsResponse(target=target, count=len(dependents), subscriptions=first)
+
+
+def list_pending_ids(
+    connection: Connection, rules: InvoicingRules, today: date, *, only_final: bool = False
+) -> list[str]:
+    """The subscriptions that have a pending invoice, in the order of `list_pending_invoices`."""
+    pending = list_pending_invoices(connection, rules, day_start(today, rules.zone), only_final=only_final)
+    return [one.subscription.id for one in pending]

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
 from datetime import date
 
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Engine, Subquery, func, select
+from sqlalchemy import Connection, Engine, func, select, true
 
 from services.billing import metrics
 from services.billing.credits.holds.release import list_held_credits
@@ -16,11 +16,24 @@ from services.billing.credits.sums import UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS
 from services.billing.invoices.undelivered import list_undelivered
 from services.billing.invoices.unsettled import Unsettled, list_unsettled
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, ledger_entries
+from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, Among, is_among, ledger_entries
 from services.billing.transfers.store import count_problems
 from shared.calendar import local_date
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
+
+_entry = ledger_entries.c
+_GRANTED_CREDITS = (
+    select(
+        _entry.subscription,
+        func.min(_entry.currency).label("currency"),
+        func.sum(_entry.amount).label("amount"),
+    )
+    .where(_entry.revision.is_not(None))  # the entries of the kind "credit", as the index can tell them
+    .group_by(_entry.subscription, _entry.credit)
+    .having(func.sum(_entry.amount) != 0)
+    .subquery()
+)
 
 
 class LedgerFigures(Struct, frozen=True):
@@ -36,45 +49,57 @@ class LedgerFigures(Struct, frozen=True):
     written_off: dict[str, int] = {}
 
 
+Figure = tuple[str, str, int]
+"""What a subscription adds to `LedgerFigures`: the name of a figure, a currency or "", and a number."""
+
+
 def read_ledger_figures(
     connection: Connection, unsettled: Iterable[Unsettled], today: date = date.min
 ) -> LedgerFigures:
     """The figures on the local date `today`; `unsettled` is all of `list_unsettled`."""
-    held, held_amounts = list_held_credits(connection), Counter[str]()
-    for one in held:
-        held_amounts[one.currency] += one.amount
+    return sum_figures(figure for _, figure in list_figures(connection, unsettled, today))
+
+
+def list_figures(
+    connection: Connection, unsettled: Iterable[Unsettled], today: date, among: Among = None
+) -> Iterator[tuple[str, Figure]]:
+    """The parts of `read_ledger_figures`, each after the id of its subscription."""
+    for one in unsettled:
+        yield one.subscription, ("unsettled", "", len(one.credits) + len(one.invoices_after_end))
+    for held in list_held_credits(connection, among=among):
+        yield held.subscription, ("held", held.currency, held.amount)
+        yield held.subscription, ("held_at", "", held.held_at)
+    for name, credits, condition in (
+        ("granted", _GRANTED_CREDITS, true()),
+        ("claimable", UNCLAIMED_CREDITS, ~is_expired(today)),
+        ("written_off", WRITTEN_OFF_CREDITS, true()),
+    ):
+        c = credits.c
+        sums = select(c.subscription, c.currency, func.count(), func.sum(c.amount))
+        sums = sums.where(condition, is_among(c.subscription, among)).group_by(c.subscription, c.currency)
+        for id, currency, number, amount in connection.execute(sums):
+            yield id, (name, currency, int(amount))
+            if name == "granted":
+                yield id, ("credits", currency, number)
+
+
+def sum_figures(figures: Iterable[Figure]) -> LedgerFigures:
+    """The figures of the whole ledger, from those of its subscriptions."""
+    sums, held_at = defaultdict[str, Counter[str]](Counter), []
+    for name, currency, number in figures:
+        if name == "held_at":
+            held_at.append(Instant(number))
+        else:
+            sums[name][currency] += number
     return LedgerFigures(
-        _sum_granted(connection),
-        len(held),
-        min((one.held_at for one in held), default=None),
-        held_amounts,
-        sum(len(one.credits) + len(one.invoices_after_end) for one in unsettled),
-        _sum_by_currency(connection, UNCLAIMED_CREDITS, ~is_expired(today)),
-        _sum_by_currency(connection, WRITTEN_OFF_CREDITS),
+        {currency: (number, sums["granted"][currency]) for currency, number in sums["credits"].items()},
+        len(held_at),
+        min(held_at, default=None),
+        sums["held"],
+        sums["unsettled"].total(),
+        sums["claimable"],
+        sums["written_off"],
     )
-
-
-def _sum_by_currency(
-    connection: Connection, credits: Subquery, *conditions: ColumnElement[bool]
-) -> dict[str, int]:
-    sums = select(credits.c.currency, func.sum(credits.c.amount)).where(*conditions)
-    return {
-        currency: int(amount) for currency, amount in connection.execute(sums.group_by(credits.c.currency))
-    }
-
-
-def _sum_granted(connection: Connection) -> dict[str, tuple[int, int]]:
-    c = ledger_entries.c
-    granted = (
-        select(func.min(c.currency).label("currency"), func.sum(c.amount).label("amount"))
-        .where(c.revision.is_not(None))  # the entries of the kind "credit", as the index can tell them
-        .group_by(c.subscription, c.credit)
-        .having(func.sum(c.amount) != 0)
-        .subquery()
-    )
-    by_currency = select(granted.c.currency, func.count(), func.sum(granted.c.amount))
-    rows = connection.execute(by_currency.group_by(granted.c.currency))
-    return {currency: (number, amount) for currency, number, amount in rows}
 
 
 def update_ledger_gauges(

@@ -6,6 +6,7 @@ on the tables in `APPEND_ONLY`.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from sqlalchemy import (
     Boolean,
     CheckConstraint,
     Column,
+    ColumnElement,
     Date,
     ForeignKey,
     ForeignKeyConstraint,
@@ -26,6 +28,7 @@ from sqlalchemy import (
     TypeDecorator,
     UniqueConstraint,
     text,
+    true,
 )
 
 from shared.activity.store import activity_table
@@ -49,6 +52,14 @@ BILLING_DATABASE = DatabaseConfig(
 
 MAX_IN_QUERY = 500
 """How many subscriptions one query may name."""
+Among = Sequence[str] | None
+"""The ids of up to MAX_IN_QUERY subscriptions to which a reading is confined; None: it is of all."""
+
+
+def is_among(subscription: ColumnElement[str], among: Among) -> ColumnElement[bool]:
+    """The condition that the column `subscription` has one of the ids."""
+    return true() if among is None else subscription.in_(among)
+
 
 metadata = MetaData()
 BRANDS = BrandStore(metadata)
@@ -683,6 +694,16 @@ quota_warnings = Table(
 )
 """When the use of a support quota crossed a threshold (warned), and when it fell below it again
 (restored)."""
+
+change_log = Table(
+    "change_log",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("subscription", String(200), nullable=False),
+    Column("nonce", BigInteger, nullable=False),
+)
+"""The subscriptions of the last 50,000 changes, in the order of their commits; see `change_cache.py`. Only
+triggers write it. The random `nonce` tells a row from one that gets the same number after a restore."""
 
 
 def values_of(source: object, table: Table) -> dict[str, Any]:

@@ -365,6 +365,7 @@ NAMES: dict[str, dict[str, str]] = {
     "services.billing.invoices.issue": {
         "services.billing.invoices.preview": "deductible_credits preview_invoice"
     },
+    "services.billing.invoices.schedule": {"services.billing.deprecated": "list_pending_ids"},
     "services.billing.invoices.settlements": {
         "services.billing.invoices.unsettled": "Unsettled find_fully_invoiced list_unsettled read_unsettled"
     },
@@ -374,7 +375,8 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.billing.requests.credits": "NewConditions ProposedRevisions Revision",
     },
     "services.billing.overview": {
-        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview"
+        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview",
+        "services.billing.deprecated": "KEPT_MS MANY_SUBSCRIPTIONS",
     },
     "services.billing.portal_api": {
         "shared.contracts.billing.portal": (
@@ -404,6 +406,8 @@ NAMES: dict[str, dict[str, str]] = {
     "services.billing.subscriptions.closed_months": {
         "services.billing.credits.holds.store": "store_closed_months"
     },
+    "services.billing.subscriptions.describe": {"services.billing.deprecated": "describe_dependents"},
+    "services.billing.subscriptions.target_dependents": {"services.billing.deprecated": "find_dependents"},
     "services.billing.taken_ids": {
         "services.billing.subscriptions.api": "taken_id_routes",
         "shared.contracts.billing.subscriptions": "TakenIdsResponse",
@@ -705,7 +709,7 @@ METHODS: dict[str, dict[str, str]] = {
     "shared.contracts.billing.subscriptions": {
         "PromiseResponse.of": "services.billing.subscriptions.describe:describe_promise",
         "SubscriptionResponse.on_day": "services.billing.subscriptions.describe:describe_subscription",
-        "TargetDependentsResponse.of": "services.billing.subscriptions.describe:describe_dependents",
+        "TargetDependentsResponse.of": "services.billing.deprecated:describe_dependents",
     },
     "shared.contracts.status.requests.budgets": {
         "BudgetPage.select": "services.status.deprecated:budget_page_select"

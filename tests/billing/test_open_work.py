@@ -1,8 +1,6 @@
 """Billing looks only at what is open or due, and finds what a plain reading of everything finds."""
 
-import random
-from contextlib import suppress
-from datetime import date, timedelta
+from datetime import date
 
 import pytest
 from msgspec import structs
@@ -17,21 +15,19 @@ from services.billing.credits.search import find_credits
 from services.billing.gauges import read_ledger_figures
 from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.import_holds import has_waiting_terms
-from services.billing.invoices.issue import issue_through
 from services.billing.invoices.price_settlement import read_price_changes
-from services.billing.invoices.schedule import list_pending_ids, list_pending_invoices, next_term
+from services.billing.invoices.schedule import find_pending_places, list_pending_invoices, next_term
 from services.billing.invoices.store import list_invoices
 from services.billing.invoices.unsettled import Unsettled, _unsettled_credits, list_unsettled
-from services.billing.invoices.waiting_terms import decide_waiting_terms
-from services.billing.runtime.change_cache import COUNTED, ChangeCache
-from services.billing.subscriptions.store import read_subscriptions, set_invoice_from
+from services.billing.runtime.change_cache import COUNTED, MUTABLE, ChangeCache
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.summaries import read_summaries
 from services.billing.tables import APPEND_ONLY, credit_transfers, import_holds, ledger_entries, metadata
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.money import format_amount
 from shared.time import DAY, HOUR, parse_instant
 from tests.billing.helper import ON_BOTH, RULES, credit
+from tests.billing.random_steps import IDS, hold, random_steps
 from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.billing.test_gauges import gauge
 from tests.databases import recorded_statements
@@ -39,67 +35,7 @@ from tests.effort import tries
 
 pytestmark = ON_BOTH
 
-IDS = [f"S-{number}" for number in range(10)]
-"""The last one is never started."""
 TODAY = date(2026, 1, 15)
-
-
-def hold(billing, id, imported_on):
-    with write_transaction(billing.engine) as connection:
-        connection.execute(insert(import_holds).values(subscription=id, imported_on=imported_on))
-
-
-def random_steps(billing, seed, steps):
-    """Does whatever can be done to subscriptions and credits, and yields now and then."""
-    chance, totals = random.Random(seed), {}
-
-    def day():
-        return date(2025, 10, 1) + timedelta(days=chance.randrange(150))
-
-    def book(id):
-        period = chance.choice(("2025-10", "2025-11"))
-        revision, before, payer = totals.get((id, period), (0, 0, None))
-        payer = payer or chance.choice([{}] * 8 + [{"currency": "EUR"}, {"account": "A-2"}])
-        revision += chance.choice([1] * 12 + [2])
-        total = chance.choice((0, 1_000, 3_000, 500_000, 1_500_000))
-        amount = total - before + chance.choice([0] * 15 + [100])
-        totals[id, period] = revision, total, payer
-        amounts = {"amount": format_amount(amount), "total": format_amount(total)}
-        billing.book(credit(**amounts, revision=revision, period=period, subscription=id, **payer))
-
-    def void(id):
-        for one in billing.read(list_invoices, id)[-1:]:
-            billing.void(one.number, replace=chance.random() < 0.3)
-
-    def settle(id):
-        for one in billing.read(lambda connection: list(list_unsettled(connection))):
-            for left in one.credits[:1] if one.subscription == id else ():
-                billing.settle(left.credit, format_amount(left.amount), str(chance.random()))
-
-    actions = [
-        *[book] * 5,
-        *[lambda id: issue_through(billing.engine, day(), RULES, billing.clock, id.__eq__)] * 3,
-        void,
-        settle,
-        lambda id: billing.change_price(str(day()), chance.choice(("900.00", "1500.00")), id),
-        lambda id: billing.cancel(chance.choice((str(day()), str(day()), None)), id),
-        lambda id: billing.release(f"{id}/uptime/2025-11", str(chance.random())),
-        lambda id: decide_waiting_terms(
-            billing.engine, chance.choice(("released", "invoiced-elsewhere")), id, billing.clock
-        ),
-        lambda id: chance.random() < 0.3 and set_invoice_from(billing.engine, id, day(), billing.clock),
-    ]
-    for id in IDS[:-1]:
-        billing.start(
-            id, term=chance.choice(("month", "year")), starts_on=f"2025-10-{chance.randint(10, 31)}"
-        )
-        if chance.random() < 0.3:
-            hold(billing, id, day())
-    for step in range(1, steps + 1):
-        with suppress(Conflict, InvalidRequest, NotFound):
-            chance.choice(actions)(chance.choice(IDS))
-        if step % 30 == 0:
-            yield day()
 
 
 def plain_unsettled(connection, credits_only):
@@ -152,7 +88,9 @@ def compare_with_plain_reading(connection, through):
 
     pending = list_pending_invoices(connection, RULES, parse_instant(f"{through}T12:00:00.000Z"))
     assert {one.subscription.id: one.term for one in pending} == dict(plain_pending(connection, through))
-    assert set(list_pending_ids(connection, RULES, through)) == {one.subscription.id for one in pending}
+    assert find_pending_places(connection, RULES, through) == {
+        one.subscription.id: one.place for one in pending
+    }
     return {one.reason for each in unsettled for one in each.credits}
 
 
@@ -286,15 +224,12 @@ def test_what_is_kept_comes_only_from_tables_whose_changes_are_noticed(billing, 
     list(random_steps(billing, 1, 60))
     with recorded_statements(billing.engine) as seen:
         billing.read(read_backlog, RULES, billing.clock(), ChangeCache())
+        billing.read(read_summaries, RULES, billing.clock())
     read = {name for name in metadata.tables if any(f"{name}." in one for one in seen)}
-    counted = {one.name for one in COUNTED}
-    assert counted <= set(APPEND_ONLY)
-    # Invoices after an end are read with their credit note and email, but only counted.
+    assert {one.name for one in COUNTED} <= set(APPEND_ONLY)
     assert "import_holds" in read
-    assert read - counted <= {
-        "import_holds",
-        "credit_reviews",
-        "terms_records",
-        "credit_notes",
-        "invoice_emails",
+    assert read - {one.name for one in (*COUNTED, *MUTABLE)} <= {
+        *("change_log", "terms_records", "sellers"),  # they are in the key
+        *("credit_notes", "invoice_emails"),  # invoices after an end are read with them, but only counted
+        *("closed_months", "positions"),  # the month that an invoice waits for is not kept
     }

@@ -24,8 +24,10 @@ from sqlalchemy import (
 from services.billing.credits.balances import PRICE, LedgerEntry
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_CLAIMED, IS_HELD, NEEDS_REVIEW, read_entries
 from services.billing.tables import (
+    Among,
     credit_conditions,
     credit_reviews,
+    is_among,
     ledger_entries,
     limit_checks,
     write_offs,
@@ -169,12 +171,12 @@ _OPEN_CREDITS = (
 )
 
 
-def list_open_credits(connection: Connection) -> Sequence[Row[str, str, str, bool]]:
+def list_open_credits(connection: Connection, among: Among = None) -> Sequence[Row[str, str, str, bool]]:
     """The `subscription`, `account` and `currency` of the credits that are open or incomplete, and whether
     one `is_doubtful`: incomplete, or below zero. Credits that are alike in these have one row."""
     if connection.dialect.name == "postgresql":
         connection.execute(text("SET LOCAL jit = off"))  # compiling this takes longer than running it
-    return connection.execute(_OPEN_CREDITS).all()
+    return connection.execute(_OPEN_CREDITS.where(is_among(_sum.subscription, among))).all()
 
 
 def read_ledgers(connection: Connection, subscriptions: Sequence[str]) -> defaultdict[str, list[LedgerEntry]]:

@@ -80,9 +80,10 @@ def list_names(
     return connection.execute(query).all()
 
 
-def find_accounts_with_address(connection: Connection) -> set[str]:
-    """The accounts whose address is complete enough for an invoice."""
-    rows = connection.execute(select(customers.c.account, customers.c.details))
+def find_accounts_with_address(connection: Connection, accounts: Collection[str] | None = None) -> set[str]:
+    """The accounts, or those of `accounts`, whose address is complete enough for an invoice."""
+    query = select(customers.c.account, customers.c.details)
+    rows = connection.execute(query if accounts is None else query.where(customers.c.account.in_(accounts)))
     return {account for account, details in rows if not list_missing_parts(json.loads(details))}
 
 

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import date
-from threading import Lock
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
 from msgspec import structs
-from sqlalchemy import Connection, Engine, Row
+from sqlalchemy import Engine, Row
 
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
@@ -24,15 +22,14 @@ from services.billing.invoices.price_waivers import list_waivers, waive_price_ri
 from services.billing.invoices.schedule import (
     HELD,
     PendingInvoice,
-    list_pending_ids,
     list_pending_invoices,
     next_term,
     scan_pending_invoices,
 )
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
 from services.billing.invoices.undelivered import list_undelivered, resend_document
-from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
+from services.billing.summaries import read_summaries
 from shared.calendar import add_months, local_date
 from shared.contracts.billing.credits import LedgerEntryResponse
 from shared.contracts.billing.invoices import (
@@ -120,23 +117,14 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
             blocked = {one.blocked_by for one in pending if one.blocked_by and is_chosen(one.subscription.id)}
         return IssuedResponse(issued=issued, waiting=waiting, blocked=sorted(blocked))
 
-    last_finals, reading_finals = ChangeCache[list[str]](), Lock()
-
-    def list_finals(connection: Connection, through: date | None) -> list[str]:
-        """Every open Today asks for them."""
-        day = through or local_date(clock(), rules.zone)
-        with reading_finals:
-            return last_finals.read(
-                connection, clock(), day, lambda: list_pending_ids(connection, rules, day, only_final=True)
-            )
-
     @routes.get("/drafts", responses=PAGED)
     def drafts(page: Annotated[DraftQuery, Query()], cut: CutPage) -> list[PendingInvoiceResponse]:
         """Lists the next invoice of each subscription, if its term has begun or begins by `through`: as it
         would be issued now, and what it waits for. Those whose terms begin first come first. A final invoice
         is listed from the end of its subscription on."""
         with read_transaction(engine) as connection:
-            is_of_all = page.only_final and page.account is None
+            is_kept = page.only_final and page.account is None and page.through is None  # what Today asks for
+            among = read_summaries(connection, rules, clock()).with_final_invoice if is_kept else None
             pending = list_pending_invoices(
                 connection,
                 rules,
@@ -146,7 +134,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
                 page.after,
                 page.limit + 1,
                 only_final=page.only_final,
-                among=list_finals(connection, page.through) if is_of_all else None,
+                among=among,
             )
             return [
                 describe_pending(one, preview_invoice(connection, one.subscription, one.term, rules))

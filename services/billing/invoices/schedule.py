@@ -39,7 +39,15 @@ from services.billing.subscriptions.store import (
     list_subscription_ids,
     read_subscription_pages,
 )
-from services.billing.tables import MAX_IN_QUERY, import_holds, invoice_starts, invoices, subscriptions, voids
+from services.billing.tables import (
+    MAX_IN_QUERY,
+    Among,
+    import_holds,
+    invoice_starts,
+    invoices,
+    subscriptions,
+    voids,
+)
 from shared.calendar import day_start, local_date, next_month
 from shared.time import HOUR, Instant
 
@@ -114,8 +122,8 @@ def list_pending_invoices(
 ) -> list[PendingInvoice]:
     """The next invoice of each subscription that has a term which begins by `through` (by default today) and
     is not invoiced, or that ends by then and gets a final invoice; only those of `account`, if given. Returns
-    the first `limit` after the place `after`; those whose terms begin first come first. A caller that has
-    `list_pending_ids` gives them as `among`, and saves the search."""
+    the first `limit` after the place `after`; those whose terms begin first come first. A caller that knows
+    the subscriptions gives them as `among`, and saves the search."""
     if rules.credits_only:
         return []
     today = local_date(now, rules.zone)
@@ -139,29 +147,30 @@ def list_pending_invoices(
 
 
 def scan_pending_invoices(
-    connection: Connection, rules: InvoicingRules, now: Instant, through: date | None = None
+    connection: Connection,
+    rules: InvoicingRules,
+    now: Instant,
+    through: date | None = None,
+    among: Among = None,
 ) -> Iterator[PendingInvoice]:
     """All of `list_pending_invoices`, in no particular order, with only a page of them in memory."""
     if rules.credits_only:
         return
     today, held = local_date(now, rules.zone), find_held_subscriptions(connection)
-    for page in _read_maybe_uninvoiced(connection, through or today, None):
+    for page in _read_maybe_uninvoiced(connection, through or today, None, among):
         if found := list(_find_pending(connection, rules, through or today, [page])):
             yield from _describe_pending(connection, rules, today, found, held)
 
 
-def list_pending_ids(
-    connection: Connection, rules: InvoicingRules, today: date, *, only_final: bool = False
-) -> list[str]:
-    """The subscriptions that have a pending invoice, in the order of `list_pending_invoices`. Who they are
-    does not depend on the time of day, on closed months, the seller or the customers' details."""
+def find_pending_places(
+    connection: Connection, rules: InvoicingRules, today: date, among: Among = None
+) -> dict[str, str]:
+    """The `PendingInvoice.place` of each subscription that has one. Who they are does not depend on the time
+    of day, on closed months, the seller or the customers' details."""
     if rules.credits_only:
-        return []
-    pages = (
-        [read_candidates(connection, None)] if only_final else _read_maybe_uninvoiced(connection, today, None)
-    )
-    ids = {_place_of(one): one[0].id for one in _find_pending(connection, rules, today, pages, only_final)}
-    return [ids[place] for place in sorted(ids)]
+        return {}
+    pages = _read_maybe_uninvoiced(connection, today, None, among)
+    return {one[0].id: _place_of(one) for one in _find_pending(connection, rules, today, pages)}
 
 
 def _find_pending(
@@ -239,9 +248,14 @@ def list_uninvoiced_terms(
     return ((one, terms) for one, terms in _list_terms(connection, through, pages) if terms)
 
 
-def _read_maybe_uninvoiced(connection: Connection, through: date, account: str | None) -> _Pages:
-    """The subscriptions of `account`, or else all but those that certainly have nothing to invoice by
-    `through`. Whatever makes `_uninvoiced_terms` yield a term before the last invoiced one must be here."""
+def _read_maybe_uninvoiced(
+    connection: Connection, through: date, account: str | None, among: Among = None
+) -> _Pages:
+    """The subscriptions `among` some, or of `account`, or else all but those that certainly have nothing to
+    invoice by `through`. Whatever makes `_uninvoiced_terms` yield a term before the last invoiced one must be
+    here."""
+    if among is not None:
+        return read_subscription_pages(connection, among)
     if account is not None:
         return read_subscription_pages(connection, list_subscription_ids(connection, account=account))
     c, hold, start = invoices.c, import_holds.c, invoice_starts.c

@@ -27,7 +27,7 @@ from services.billing.subscriptions.store import (
     read_subscriptions,
     select_with_event,
 )
-from services.billing.tables import MAX_IN_QUERY, invoices
+from services.billing.tables import MAX_IN_QUERY, Among, invoices
 from shared.events import SubscriptionCancelled, SubscriptionChanged
 
 
@@ -41,13 +41,14 @@ class Unsettled(Struct, frozen=True):
 
 
 def list_unsettled(
-    connection: Connection, after: str = "", *, credits_only: bool = False
+    connection: Connection, after: str = "", *, credits_only: bool = False, among: Among = None
 ) -> Iterator[Unsettled]:
     """Each subscription after `after` that has something to settle, in the order of their ids, also those
     that were never started but have credits. With `credits_only` another system issues the invoices."""
-    open_credits = list_open_credits(connection)
+    open_credits = list_open_credits(connection, among)
     with_credit = {one.subscription for one in open_credits}
-    every_id = sorted(id for id in _find_candidates(connection, open_credits, credits_only) if id > after)
+    candidates = _find_candidates(connection, open_credits, credits_only) if among is None else among
+    every_id = sorted(id for id in candidates if id > after)
     for start in range(0, len(every_id), MAX_IN_QUERY):
         some_ids = every_id[start : start + MAX_IN_QUERY]
         declared = read_subscriptions(connection, some_ids)

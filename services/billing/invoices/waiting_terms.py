@@ -19,7 +19,7 @@ from services.billing.invoices.import_holds import IS_WAITING, read_holds
 from services.billing.invoices.preview import draft_for_parties
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription, read_subscriptions
-from services.billing.tables import MAX_IN_QUERY, import_holds, invoice_starts, subscriptions
+from services.billing.tables import MAX_IN_QUERY, Among, import_holds, invoice_starts, is_among, subscriptions
 from shared.database import Clock, lock_names, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.money import Amount
@@ -37,11 +37,12 @@ class WaitingTerms(Struct, frozen=True):
 
 
 def list_waiting_terms(
-    connection: Connection, after: str = "", account: str | None = None
+    connection: Connection, after: str = "", account: str | None = None, among: Among = None
 ) -> Iterator[WaitingTerms]:
     """Each subscription after the id `after` that has waiting terms, by id."""
     c = import_holds.c
     query = select(c.subscription).where(IS_WAITING, c.subscription > after).order_by(c.subscription)
+    query = query.where(is_among(c.subscription, among))
     if account is not None:
         query = query.join(subscriptions).where(subscriptions.c.account == account)
     ids = connection.scalars(query).all()

@@ -16,7 +16,7 @@ from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.unsettled import find_fully_invoiced
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
-from services.billing.tables import credit_conditions, ledger_entries
+from services.billing.tables import Among, credit_conditions, is_among, ledger_entries, subscription_events
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
 from shared.events import SubscriptionCancelled
@@ -25,13 +25,18 @@ from shared.money import format_amount
 log = structlog.get_logger()
 
 
-def list_to_write_off(connection: Connection, rules: InvoicingRules, today: date) -> list[str]:
+def list_to_write_off(
+    connection: Connection, rules: InvoicingRules, today: date, among: Among = None
+) -> list[str]:
     """The subscriptions of which too little or too much is written off."""
     c = ledger_entries.c
     forfeiting = select(credit_conditions.c.entry).where(credit_conditions.c.forfeits)
-    ids = set(connection.scalars(select(c.subscription).where(c.sequence.in_(forfeiting)).distinct()))
-    if ids:
-        ids.intersection_update(connection.scalars(select_with_event(SubscriptionCancelled)))
+    owners = select(c.subscription).where(c.sequence.in_(forfeiting), is_among(c.subscription, among))
+    if ids := set(connection.scalars(owners.distinct())):
+        cancelled = select_with_event(SubscriptionCancelled).where(
+            is_among(subscription_events.c.subscription, among)
+        )
+        ids.intersection_update(connection.scalars(cancelled))
     return sorted({balance.subscription for balance, _ in _plan(connection, sorted(ids), rules, today)})
 
 

@@ -1,20 +1,26 @@
-"""Keeps the result of a long reading for as long as the tables that it comes from stay the same.
+"""Keeps what was read about subscriptions, and reads again only those that have changed.
 
-Whether they do is asked of the database each time, so it makes no difference who writes to it. Rows are
-counted: the highest number would not do, because on PostgreSQL a lower one may be committed later.
+Triggers note each change in `change_log`, so it makes no difference who writes to the database. Everything is
+read again where the log cannot tell what has changed: after a restore, new terms, or a trigger that was off.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from threading import Lock
+from typing import Any, Generic, NamedTuple, TypeVar
 
-from sqlalchemy import Connection, String, cast, column, func, select, table, text
+from sqlalchemy import Connection, bindparam, column, func, select, table, text
 
 from services.billing.tables import (
+    MAX_IN_QUERY,
+    Among,
+    change_log,
     claims,
     credit_conditions,
     credit_reviews,
+    credit_transfers,
+    customers,
     import_holds,
     invoice_lines,
     invoice_starts,
@@ -31,26 +37,22 @@ from services.billing.tables import (
 from shared.time import HOUR, Instant
 
 T = TypeVar("T")
+V = TypeVar("V")
 
-COUNTED = (
-    *(subscriptions, subscription_events, invoice_starts),
-    *(invoices, invoice_lines, voids),
-    *(ledger_entries, limit_checks, releases),
-    *(credit_conditions, claims, write_offs),
-)
-"""Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, on
-`credit_reviews`, on the terms, and on nothing else that is not in its key."""
+_LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
+COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs)
+"""The append-only tables whose new rows are noticed. Those that have no trigger for it get a row only in the
+same transaction as a table that has."""
+MUTABLE = (import_holds, credit_reviews, customers, credit_transfers)
+"""The other tables whose changes are noticed; of a transfer only its amount, and whether it is open."""
 
-_hold = import_holds.c.subscription + cast(import_holds.c.imported_on, String)
-_CONTENTS = select(
-    *(select(func.count()).select_from(one).scalar_subquery() for one in COUNTED),
-    select(func.aggregate_strings(_hold, " ")).scalar_subquery(),
-    select(func.aggregate_strings(cast(credit_reviews.c.entry, String), " ")).scalar_subquery(),
-    select(func.sum(terms_records.c.appended_at)).scalar_subquery(),
-)
+_LOGGING = [
+    *(f"{one.name}_log_insert" for one in (*_LOGGED, *MUTABLE)),
+    *(f"{one.name}_log_{action}" for one in MUTABLE for action in ("update", "delete")),
+]
 _TRIGGERS = {
-    "sqlite": [f"{one.name}_no_{action}" for one in COUNTED for action in ("update", "delete")],
-    "postgresql": [f"{one.name}_append_only" for one in COUNTED],
+    "sqlite": _LOGGING + [f"{one.name}_no_{action}" for one in COUNTED for action in ("update", "delete")],
+    "postgresql": _LOGGING + [f"{one.name}_append_only" for one in COUNTED],
 }
 _TRIGGER_VERSIONS = {
     "sqlite": select(text("(SELECT schema_version FROM pragma_schema_version)"))
@@ -64,20 +66,112 @@ _TRIGGER_VERSIONS = {
 }
 """A row for each trigger that is on. It changes when somebody has had it off, or has restored its table."""
 
+_log = change_log.c
+_STATE = (
+    select(
+        _log.sequence,
+        _log.nonce,
+        select(_log.nonce).where(_log.sequence == bindparam("seen")).correlate(None).scalar_subquery(),
+        select(func.sum(terms_records.c.appended_at)).scalar_subquery(),
+    )
+    .order_by(_log.sequence.desc())
+    .limit(1)
+)
+"""The last row of the log, the nonce of the row `seen`, and a number that changes with the terms."""
+_CHANGED = select(_log.subscription).where(_log.sequence > bindparam("seen")).distinct()
+
+
+class _Kept(NamedTuple):
+    """A result, and the `values` that it comes from, as of the row `sequence` of the log."""
+
+    mark: object = None
+    sequence: int = 0
+    nonce: int | None = None
+    values: Mapping[str, Any] = {}
+    result: Any = None
+
 
 class ChangeCache(Generic[T]):
-    """The last result of one reading. It is for one thread at a time."""
+    """The last result of one reading, for any number of threads.
+
+    A reading may depend on the tables in `COUNTED` and `MUTABLE`, on the terms, and on nothing else that is
+    not in its key. It must use the `connection` given, which must be a `read_transaction`; one that has read
+    something before may be older than what is kept, and then has to read everything.
+    """
 
     def __init__(self) -> None:
-        self._kept: tuple[Hashable, T] | None = None
+        self._kept, self._lock = _Kept(), Lock()
+        self._hour: int | None = None
 
-    def read(self, connection: Connection, now: Instant, key: Hashable, reading: Callable[[], T]) -> T:
-        """What `reading` returns, or has returned for the same `key` and tables. It must read through
-        `connection`, which must be a `read_transaction`, so that it sees the rows that were counted."""
+    def read(self, connection: Connection, now: Instant, key: object, reading: Callable[[], T]) -> T:
+        """What `reading` returns, or has returned for the same `key` and tables. It is for short readings:
+        any change repeats the whole of it."""
+        with self._lock:
+            state, is_continued = self._read_state(connection, (key, now // HOUR), self._kept)
+            if not is_continued or state.sequence != self._kept.sequence:
+                self._kept = state._replace(result=reading())
+            result: T = self._kept.result
+        return result
+
+    def read_each(
+        self,
+        connection: Connection,
+        key: Callable[[], object],
+        reading: Callable[[Among], Mapping[str, V]],
+        combine: Callable[[Mapping[str, V]], T],
+        now: Instant | None = None,
+    ) -> T:
+        """What `combine` makes of the values of all subscriptions, which it gets in the order of their ids.
+        `reading` returns the values of the subscriptions that it is asked for, and may leave some out. A
+        value must depend on the rows of its own subscription alone. `key` is a function, so that it too
+        reads nothing before it is this thread's turn.
+
+        A superuser can get past the triggers without a trace. So periodic work gives `now`, and then reads
+        everything once an hour, while other threads go on with what is kept.
+        """
+        if now is not None and now // HOUR != self._hour:
+            kept = self._renew(connection, key, reading, combine, _Kept())
+            with self._lock:
+                self._kept, self._hour = kept, now // HOUR
+        else:
+            with self._lock:
+                kept = self._kept = self._renew(connection, key, reading, combine, self._kept)
+        result: T = kept.result
+        return result
+
+    def _renew(
+        self,
+        connection: Connection,
+        key: Callable[[], object],
+        reading: Callable[[Among], Mapping[str, V]],
+        combine: Callable[[Mapping[str, V]], T],
+        kept: _Kept,
+    ) -> _Kept:
+        state, is_continued = self._read_state(connection, key(), kept)
+        if not is_continued:
+            values = dict(reading(None))
+        elif state.sequence == kept.sequence:
+            return kept
+        else:
+            changed: Sequence[str] = connection.scalars(_CHANGED, {"seen": kept.sequence}).all()
+            values = dict(kept.values)
+            for id in changed:
+                values.pop(id, None)
+            for start in range(0, len(changed), MAX_IN_QUERY):
+                values.update(reading(changed[start : start + MAX_IN_QUERY]))
+            if all(values.get(id) == kept.values.get(id) for id in changed):
+                return state._replace(values=kept.values, result=kept.result)
+        values = {id: values[id] for id in sorted(values)}
+        return state._replace(values=values, result=combine(values))
+
+    @staticmethod
+    def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept, bool]:
+        """Where the database stands, and whether the log has all that has changed since `kept`."""
         dialect = connection.dialect.name
         triggers = tuple(connection.scalars(_TRIGGER_VERSIONS[dialect]))
-        # A superuser can get past the triggers without a trace, so nothing is kept beyond the full hour.
-        mark = key, now // HOUR, triggers, tuple(connection.execute(_CONTENTS).one())
-        if self._kept is None or self._kept[0] != mark or len(triggers) != len(_TRIGGERS[dialect]):
-            self._kept = mark, reading()
-        return self._kept[1]
+        row = connection.execute(_STATE, {"seen": kept.sequence}).one_or_none()
+        if row is None or len(triggers) != len(_TRIGGERS[dialect]):
+            return _Kept(), False
+        sequence, nonce, seen_nonce, terms = row
+        state = _Kept((key, triggers, terms), sequence, nonce)
+        return state, (state.mark, seen_nonce) == (kept.mark, kept.nonce)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from datetime import date
-from threading import Lock
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
@@ -13,12 +12,10 @@ from msgspec import json
 from sqlalchemy import Engine, Row, func, select, union
 
 from services.billing.customers.parties import InvoicingRules
-from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import describe_months, list_months
 from services.billing.subscriptions.currencies import find_default_currencies
 from services.billing.subscriptions.describe import (
-    describe_dependents,
     describe_promise,
     describe_subscription,
     summarize_subscription,
@@ -35,7 +32,7 @@ from services.billing.subscriptions.store import (
     record_event,
     set_invoice_from,
 )
-from services.billing.subscriptions.target_dependents import find_dependents
+from services.billing.summaries import read_summaries
 from services.billing.tables import customers, subscriptions
 from shared.calendar import local_date
 from shared.contracts.billing.requests.fields import Day, PlanName
@@ -221,9 +218,6 @@ def subscription_routes(
             raise _wrong_plan(PlanMissing(plan, on, versions), "query")
         return describe_promise(versions.on(on).terms.for_plan(plan or None))
 
-    # The page of a server that thousands share asks again with each of its results.
-    last_dependents, reading_dependents = ChangeCache[list[TargetDependentsResponse]](), Lock()
-
     @routes.get("/dependents")
     def dependents(
         target: Annotated[list[AnyId], Query(min_length=1, max_length=100)],
@@ -231,14 +225,9 @@ def subscription_routes(
         limit: Annotated[int, Query(ge=1, le=1_000, description="How many to name for each target")] = 20,
     ) -> list[TargetDependentsResponse]:
         """Lists the subscriptions that depend on each target today. `target` may be repeated."""
-        targets, day = tuple(dict.fromkeys(target)), today()
-
-        def read() -> list[TargetDependentsResponse]:
-            found = find_dependents(connection, targets, day, or_later=or_later)
-            return [describe_dependents(*one, limit) for one in found.items()]
-
-        with reading_dependents, read_transaction(engine) as connection:
-            return last_dependents.read(connection, clock(), (targets, day, or_later, limit), read)
+        with read_transaction(engine) as connection:
+            summaries = read_summaries(connection, rules, clock())
+        return [summaries.describe_dependents(one, limit, or_later=or_later) for one in dict.fromkeys(target)]
 
     @routes.get("/subscription-events", responses=PAGED, response_model=list[SubscriptionEventResponse])
     def events(page: Annotated[SubscriptionEventQuery, Query()], cut: CutPage) -> Rows:

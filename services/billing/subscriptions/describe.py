@@ -11,11 +11,9 @@ from services.billing.subscriptions.plans import terms_on
 from services.billing.subscriptions.state import Subscription
 from shared.contracts.billing.subscriptions import (
     ComingChange,
-    DependentResponse,
     PromiseResponse,
     SubscriptionResponse,
     SubscriptionSummary,
-    TargetDependentsResponse,
 )
 from shared.money import format_amount
 from shared.terms.model import Terms
@@ -57,15 +55,6 @@ def describe_promise(terms: Terms) -> PromiseResponse:
     return PromiseResponse(
         promised_percent=None if terms.uptime is None else str(terms.uptime.target_percent)
     )
-
-
-def describe_dependents(
-    target: str, dependents: list[Subscription], limit: int = 20
-) -> TargetDependentsResponse:
-    first = [
-        DependentResponse(subscription=one.id, account=one.started.account) for one in dependents[:limit]
-    ]
-    return TargetDependentsResponse(target=target, count=len(dependents), subscriptions=first)
 
 
 def _describe_plan(subscription: Subscription, day: date, versions: TermsVersions) -> dict[str, Any]:

@@ -18,8 +18,6 @@ from sqlalchemy import (
     Connection,
     Engine,
     Row,
-    String,
-    cast,
     func,
     insert,
     select,
@@ -37,7 +35,7 @@ from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.settlements import settle_credit
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import find_subscription
-from services.billing.tables import BRANDS, MAX_IN_QUERY, credit_transfers, ledger_entries
+from services.billing.tables import BRANDS, MAX_IN_QUERY, Among, credit_transfers, is_among, ledger_entries
 from services.billing.transfers.connectors.connector import (
     Call,
     Connector,
@@ -70,16 +68,6 @@ from shared.time import Instant
 log = structlog.get_logger()
 
 
-_open = (
-    select(credit_transfers.c.credit + "=" + cast(credit_transfers.c.amount, String))
-    .where(credit_transfers.c.next_attempt_at >= 0)  # a range, so that only the open ones are read
-    .order_by(credit_transfers.c.credit)
-    .subquery()
-)
-_PLANNED = select(func.aggregate_strings(_open.c[0], " "))
-"""All that is planned, as one text. It stays the same when the other system is only asked again."""
-
-
 def plan_transfers(
     engine: Engine,
     clock: Clock,
@@ -93,10 +81,8 @@ def plan_transfers(
     earlier rounds. Calls `beat` before each subscription, for the liveness check.
     """
     with read_transaction(engine) as connection:
-        planned = connection.scalar(_PLANNED)
-        unplanned = (cache or ChangeCache()).read(
-            connection, clock(), planned, partial(_list_unplanned, connection)
-        )
+        reading = partial(_find_unplanned, connection)
+        unplanned = (cache or ChangeCache()).read_each(connection, lambda: None, reading, list, clock())
     for subscription in unplanned:
         beat()
         with write_transaction(engine) as connection:
@@ -105,16 +91,16 @@ def plan_transfers(
             _plan_subscription(connection, subscription, balances, clock())
 
 
-def _list_unplanned(connection: Connection) -> list[str]:
+def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
     """The subscriptions that have something to plan or to offset."""
     c, transfer = ledger_entries.c, credit_transfers.c
     amounts = union_all(
         select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
-        .where(c.cause != PRICE)
+        .where(c.cause != PRICE, is_among(c.subscription, among))
         .group_by(c.subscription, c.credit)
         .having(func.sum(c.amount) != 0),
         select(transfer.subscription, transfer.credit, -transfer.amount).where(
-            transfer.next_attempt_at.is_not(None)
+            transfer.next_attempt_at.is_not(None), is_among(transfer.subscription, among)
         ),
     ).subquery()
     each = amounts.c
@@ -123,14 +109,14 @@ def _list_unplanned(connection: Connection) -> list[str]:
     )
     ids = connection.scalars(differing.distinct().order_by(each.subscription)).all()
     # Credits that are unclaimed, held, incomplete or below zero may differ for good, with nothing to do.
-    unplanned = []
+    unplanned = {}
     for start in range(0, len(ids), MAX_IN_QUERY):
         some = ids[start : start + MAX_IN_QUERY]
         ledgers, planned = read_ledgers(connection, some), _read_planned(connection, some)
         for id in some:
             balances = compute_balances(ledgers[id])
             if _list_offsets(balances) or _list_differences(balances, planned[id]):
-                unplanned.append(id)
+                unplanned[id] = True
     return unplanned
 
 

@@ -8,7 +8,6 @@ import pytest
 from fastapi.testclient import TestClient
 from msgspec import structs
 
-from services.billing import overview
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
 from services.billing.customers.parties import InvoicingRules
@@ -134,9 +133,7 @@ def test_the_command_takes_options_or_a_file(billing: Billing, tmp_path: Path) -
         assert "EUR" not in shown
 
 
-def test_the_overview_counts_what_runs_today_and_is_kept_only_where_there_is_much(
-    billing: Billing, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_overview_counts_what_runs_today(billing: Billing) -> None:
     http = client(billing)
     for subscription in ("S-1", "S-2", "S-3"):
         billing.start(subscription)
@@ -146,10 +143,5 @@ def test_the_overview_counts_what_runs_today_and_is_kept_only_where_there_is_muc
         {"target": "T-1", "subscriptions": 2, "account": "A-1"}
     ]
 
-    monkeypatch.setattr(overview, "MANY_SUBSCRIPTIONS", 4)
     billing.start("S-5")
     assert http.get("/overview").json()["subscriptions"] == 5
-    billing.start("S-6")
-    assert http.get("/overview").json()["subscriptions"] == 5
-    billing.clock.now += overview.KEPT_MS
-    assert http.get("/overview").json()["subscriptions"] == 6

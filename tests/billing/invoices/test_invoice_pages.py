@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 from structlog.testing import capture_logs
 
-from services.billing import app, metrics, overview
+from services.billing import app, metrics, overview, summaries
 from services.billing.invoices.issue import issue_due_invoices
 from services.billing.invoices.schedule import list_pending_invoices, scan_pending_invoices
 from services.billing.invoices.store import list_invoices
@@ -26,7 +26,7 @@ BY_TERM = ["S-5", "S-3", "S-4", "S-1", "S-2"]
 def due(billing, monkeypatch):
     """Five subscriptions whose terms have begun in the order of BY_TERM, and pages of two. Only the account
     of the odd ones has an address."""
-    for module in (app, overview, subscriptions):
+    for module in (app, summaries, subscriptions):
         monkeypatch.setattr(module, "MAX_IN_QUERY", 2)
     for n, day in ((1, 9), (2, 9), (3, 5), (4, 7), (5, 2)):
         billing.start(f"S-{n}", account="A-1" if n % 2 else f"A-{n}", starts_on=f"2026-01-0{day}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from itertools import islice
 from typing import Annotated, Any
 
@@ -16,6 +17,7 @@ from services.billing.credits.holds.release import (
 )
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from services.billing.invoices.unsettled import list_unsettled
+from services.billing.runtime.change_cache import ChangeCache
 from shared.contracts.billing.credits import (
     HeldCreditResponse,
     QuarantinedCreditResponse,
@@ -35,13 +37,14 @@ QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 
 def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -> APIRouter:
     """Lists the credits that need a decision by staff."""
-    routes = APIRouter(tags=["review"])
+    routes, last_held = APIRouter(tags=["review"]), ChangeCache[list[HeldCredit]]()  # Today asks for them
 
     @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
     def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
         """Lists the credits on hold, which no invoice deducts until they are released."""
         with read_transaction(engine) as connection:
-            rest = list_held_credits(connection, page.after, page.limit + 1)
+            reading = partial(list_held_credits, connection, page.after, page.limit + 1)
+            rest = last_held.read(connection, clock(), (page.after, page.limit), reading)
         return list(cut(rest, page, lambda one: one.entry))
 
     @routes.post("/releases")

@@ -16,7 +16,7 @@ from services.billing.credits.ledger import CHECK_OF_ENTRY, publish_credit, read
 from services.billing.credits.limits import HoldReason
 from services.billing.credits.search import credit_subscription
 from services.billing.credits.sums import HELD_CREDITS
-from services.billing.tables import ledger_entries, limit_checks, releases
+from services.billing.tables import Among, is_among, ledger_entries, limit_checks, releases
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.money import Amount, format_amount
@@ -46,7 +46,11 @@ class HeldCredit(Struct, frozen=True):
 
 
 def list_held_credits(
-    connection: Connection, after: int = 0, limit: int | None = None, subscription: str | None = None
+    connection: Connection,
+    after: int = 0,
+    limit: int | None = None,
+    subscription: str | None = None,
+    among: Among = None,
 ) -> list[HeldCredit]:
     """The first `limit` credits after the entry `after` that wait for their release, the longest held first:
     of all subscriptions, or of one."""
@@ -64,7 +68,7 @@ def list_held_credits(
         )
         .join_from(HELD_CREDITS, limit_checks, check.entry == held.entry)
         .join(ledger_entries, CHECK_OF_ENTRY)
-        .where(held.entry > after)
+        .where(held.entry > after, is_among(held.subscription, among))
     )
     if subscription is not None:
         query = query.where(held.subscription == subscription)

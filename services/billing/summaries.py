@@ -1,0 +1,218 @@
+"""What requests need to know of all subscriptions at once, kept in memory: who depends on which target, and
+whose invoices are blocked, final or wait after an import."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from functools import cached_property, partial
+from itertools import islice
+from typing import NamedTuple
+from weakref import WeakKeyDictionary
+
+from msgspec import Struct
+from sqlalchemy import Connection, Engine
+
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.store import NO_SELLER, current_seller
+from services.billing.customers.store import find_accounts_with_address
+from services.billing.invoices.schedule import HELD, PendingInvoice, scan_pending_invoices
+from services.billing.invoices.waiting_terms import list_waiting_terms, sum_waiting
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import needs_monitoring
+from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
+from services.billing.subscriptions.target_dependents import list_targets
+from services.billing.tables import MAX_IN_QUERY, Among
+from shared.calendar import local_date
+from shared.contracts.billing.overview import Dependents, ImportedInvoices, Reason
+from shared.contracts.billing.seller import Seller
+from shared.contracts.billing.subscriptions import DependentResponse, TargetDependentsResponse
+from shared.database import Clock, read_transaction
+from shared.money import Amount, format_amount
+from shared.time import Instant
+
+
+class NextInvoice(NamedTuple):
+    """What counts here of a `PendingInvoice`. `reason` is the kind of `blocked_by`."""
+
+    place: str
+    subscription: str
+    account: str
+    currency: str
+    is_final: bool
+    blocked_by: str | None
+    reason: Reason | None
+
+
+class Summary(Struct, frozen=True, gc=False):
+    """A subscription on one date."""
+
+    account: str
+    targets: tuple[str, ...]
+    """Those that it depends on, if it runs."""
+    targets_or_later: tuple[str, ...]
+    promised: tuple[str | None, ...]
+    """Those whose uptime is promised to it; None stands for a target that a cloud subscription lacks."""
+    next_invoice: NextInvoice | None
+    waiting: tuple[str, int, Amount] | None
+    """The currency, number and sum of the invoices that wait after an import."""
+
+
+class Summaries:
+    """The summaries by id, and what follows from them, each worked out when it is first needed. Callers must
+    change none of it."""
+
+    def __init__(self, by_id: Mapping[str, Summary]) -> None:
+        self.by_id = by_id
+
+    @cached_property
+    def next_invoices(self) -> list[NextInvoice]:
+        """In the order of `list_pending_invoices`."""
+        return sorted(one.next_invoice for one in self.by_id.values() if one.next_invoice)
+
+    @cached_property
+    def with_final_invoice(self) -> list[str]:
+        return [one.subscription for one in self.next_invoices if one.is_final]
+
+    @cached_property
+    def promised_targets(self) -> list[Dependents]:
+        accounts: dict[str | None, list[str]] = {}
+        for one in self.by_id.values():
+            for target in one.promised:
+                accounts.setdefault(target, []).append(one.account)
+        return [
+            Dependents(target=target, subscriptions=len(every), account=every[0])
+            for target, every in accounts.items()
+        ]
+
+    @cached_property
+    def imported(self) -> ImportedInvoices:
+        sums, invoices = Counter[str](), 0
+        for currency, number, total in (one.waiting for one in self.by_id.values() if one.waiting):
+            sums[currency] += total
+            invoices += number
+        totals = {currency: format_amount(Amount(sums[currency])) for currency in sorted(sums)}
+        return ImportedInvoices(invoices=invoices, totals=totals)
+
+    def describe_dependents(self, target: str, limit: int, *, or_later: bool) -> TargetDependentsResponse:
+        """The subscriptions that depend on `target`, by id. With `or_later` also those that will."""
+        ids = self._dependents.get((target, or_later), [])
+        first = [DependentResponse(subscription=id, account=self.by_id[id].account) for id in ids[:limit]]
+        return TargetDependentsResponse(target=target, count=len(ids), subscriptions=first)
+
+    @cached_property
+    def _dependents(self) -> dict[tuple[str, bool], list[str]]:
+        ids: dict[tuple[str, bool], list[str]] = {}
+        for id, one in self.by_id.items():
+            for or_later, targets in ((False, one.targets), (True, one.targets_or_later)):
+                for target in targets:
+                    ids.setdefault((target, or_later), []).append(id)
+        return ids
+
+
+_caches: WeakKeyDictionary[Engine, ChangeCache[Summaries]] = WeakKeyDictionary()
+"""All routes share the cache of their database with the periodic work that keeps it up to date."""
+
+
+def read_summaries(
+    connection: Connection,
+    rules: InvoicingRules,
+    now: Instant,
+    cache: ChangeCache[Summaries] | None = None,
+    *,
+    is_periodic: bool = False,
+) -> Summaries:
+    """The summaries as of `now`. `connection` must be a `read_transaction`."""
+    cache = cache or _caches.setdefault(connection.engine, ChangeCache())
+    return cache.read_each(
+        connection,
+        lambda: (local_date(now, rules.zone), rules, _find_seller(connection, rules)),
+        partial(_summarize, connection, rules, now),
+        Summaries,
+        now if is_periodic else None,
+    )
+
+
+def renew_summaries(engine: Engine, rules: InvoicingRules, clock: Clock) -> None:
+    """Reads what has changed ahead of the next request, which then seldom has to read all subscriptions."""
+    with read_transaction(engine) as connection:
+        read_summaries(connection, rules, clock(), is_periodic=True)
+
+
+def _summarize(
+    connection: Connection, rules: InvoicingRules, now: Instant, among: Among
+) -> dict[str, Summary]:
+    today, versions = local_date(now, rules.zone), accepted_terms(connection)
+    # Spares looking up each plan where all have a promise.
+    all_count = all(terms.uptime for one in versions.versions for terms in one.terms.of_all_plans())
+    invoices = {one.subscription: one for one in _read_next_invoices(connection, rules, now, among)}
+    waiting = {} if rules.credits_only else dict(_read_waiting(connection, rules, among))
+    summaries = {}
+    for page in read_subscription_pages(
+        connection, list_subscription_ids(connection) if among is None else among
+    ):
+        for id, one in page.items():
+            targets, promised = list_targets(one, today), tuple[str | None, ...]()
+            if one.runs_on(today) and (all_count or needs_monitoring(one, today, versions)):
+                # Nobody promises the uptime of what customers run themselves.
+                promised = targets or ((None,) if one.deployment_on(today) == "cloud" else ())
+            or_later = list_targets(one, today, or_later=True)
+            summaries[id] = Summary(
+                one.started.account, targets, or_later, promised, invoices.get(id), waiting.get(id)
+            )
+    return summaries
+
+
+def _read_waiting(
+    connection: Connection, rules: InvoicingRules, among: Among
+) -> Iterator[tuple[str, tuple[str, int, Amount]]]:
+    waiting = list_waiting_terms(connection, among=among)
+    while page := list(islice(waiting, MAX_IN_QUERY)):
+        for one, total in zip(page, sum_waiting(connection, page, rules), strict=True):
+            yield one.subscription.id, (one.subscription.started.currency, len(one.terms), total)
+
+
+def _read_next_invoices(
+    connection: Connection, rules: InvoicingRules, now: Instant, among: Among
+) -> Iterator[NextInvoice]:
+    pending = scan_pending_invoices(connection, rules, now, among=among)
+    while page := list(islice(pending, MAX_IN_QUERY)):
+        seller = _find_seller(connection, rules)
+        with_address = find_accounts_with_address(
+            connection, {one.subscription.started.account for one in page}
+        )
+        for one in page:
+            account, currency = one.subscription.payer
+            reason = _classify(one, seller, has_address=account in with_address)
+            yield NextInvoice(
+                one.place,
+                one.subscription.id,
+                account,
+                currency,
+                one.final is not None,
+                one.blocked_by,
+                reason,
+            )
+
+
+def _find_seller(connection: Connection, rules: InvoicingRules) -> Seller | str | None:
+    """`current_seller`, or what is wrong with it."""
+    try:
+        return current_seller(connection, rules)
+    except InvoiceBlocked as problem:
+        return str(problem)
+
+
+def _classify(invoice: PendingInvoice, seller: Seller | str | None, *, has_address: bool) -> Reason | None:
+    if invoice.blocked_by is None:
+        return None
+    if invoice.blocked_by == seller:
+        return "no-seller" if seller == NO_SELLER else "seller"
+    if invoice.blocked_by == HELD:
+        return "restored"
+    if not isinstance(seller, Seller) or (invoice.final is not None and invoice.final.blocked_by):
+        return "other"
+    if not has_address:
+        return "no-address"
+    return "other" if invoice.subscription.started.currency in seller.accounts else "no-iban"
