@@ -83,7 +83,10 @@ def copy_database(source: str | Path, target: str | Path, config: DatabaseConfig
         postgres, schema = old if old.dialect.name == "postgresql" else new, sa.MetaData()
         ours = sa.inspect(new).get_table_names()
         schema.reflect(postgres, only=lambda name, _: name in ours)
-        for table in schema.sorted_tables:
+        # Triggers add to billing's change log while the other tables are filled, so it is replaced last.
+        if postgres is new:
+            new.execute(sa.text("SET CONSTRAINTS ALL IMMEDIATE"))
+        for table in sorted(schema.sorted_tables, key=lambda one: one.name == "change_log"):
             _copy_rows(old, new, table)
             if (key := table.autoincrement_column) is not None:
                 _copy_sequence(old, new, table.name, key)

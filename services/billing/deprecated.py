@@ -17,6 +17,7 @@ from shared.calendar import day_start
 from shared.contracts.billing.customers import Party
 from shared.contracts.billing.seller import SWISS_RATES, RateFrom, Seller
 from shared.contracts.billing.subscriptions import DependentResponse, TargetDependentsResponse
+from shared.time import Instant
 
 SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30_000
@@ -51,5 +52,7 @@ def list_pending_ids(
     connection: Connection, rules: InvoicingRules, today: date, *, only_final: bool = False
 ) -> list[str]:
     """The subscriptions that have a pending invoice, in the order of `list_pending_invoices`."""
-    pending = list_pending_invoices(connection, rules, day_start(today, rules.zone), only_final=only_final)
+    pending = list_pending_invoices(
+        connection, rules, Instant(day_start(today, rules.zone)), only_final=only_final
+    )
     return [one.subscription.id for one in pending]

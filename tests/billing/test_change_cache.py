@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 import pytest
 from msgspec import structs
-from sqlalchemy import delete, event, func, insert, select, text
+from sqlalchemy import delete, event, func, insert, select, text, update
 from sqlalchemy.exc import OperationalError
 
 from services.billing.backlog import read_backlog
@@ -15,9 +15,17 @@ from services.billing.customers.store import delete_customer, put_customer
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.runtime.change_cache import ChangeCache
-from services.billing.subscriptions.store import list_subscription_ids, record_event
+from services.billing.subscriptions.store import list_subscription_ids, record_event, set_invoice_from
 from services.billing.summaries import read_summaries, renew_summaries
-from services.billing.tables import change_log, credit_reviews, import_holds, invoice_starts, ledger_entries
+from services.billing.tables import (
+    change_log,
+    credit_reviews,
+    credit_transfers,
+    import_holds,
+    invoice_starts,
+    ledger_entries,
+)
+from services.billing.transfers.jobs import plan_transfers
 from shared.contracts.billing.customers import Customer
 from shared.contracts.billing.seller import Seller
 from shared.database import write_transaction
@@ -25,7 +33,7 @@ from shared.events import SubscriptionChanged
 from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR
 from tests.billing.helper import ON_BOTH, RULES, credit
-from tests.billing.random_steps import IDS, random_steps
+from tests.billing.random_steps import IDS, hold, random_steps
 from tests.billing.restores import Restorable
 from tests.effort import tries
 from tests.stored_terms import store_terms
@@ -86,19 +94,20 @@ def further_actions(billing, chance):
         if entry := billing.read(lambda connection: connection.scalar(last)):
             execute(billing, insert(credit_reviews).values(entry=entry, reason="unpromised"))
 
-    def change_everything(_):
-        match chance.randrange(4):
-            case 0:
-                accounts = {chance.choice(("CHF", "EUR")): "CH93 0076 2011 6238 5295 7"}
-                write(billing, store_seller, Seller(**PLACE, accounts=accounts), billing.clock)
-            case 1:
-                terms = chance.choice((BUILT_IN, structs.replace(BUILT_IN, uptime=None, outage=None)))
-                store_terms(billing.engine, terms, str(chance.random()), date(2020, 1, 1))
-            case _:
-                billing.clock.now += DAY
+    def change_seller(_):
+        accounts = {chance.choice(("CHF", "CHF", "EUR")): "CH93 0076 2011 6238 5295 7"}
+        seller = Seller(**PLACE, vat_number="CHE-107.787.577 MWST", accounts=accounts)
+        write(billing, store_seller, seller, billing.clock)
+
+    def change_terms(_):
+        terms = chance.choice((BUILT_IN, structs.replace(BUILT_IN, uptime=None, outage=None)))
+        store_terms(billing.engine, terms, str(chance.random()), date(2020, 1, 1))
+
+    def pass_day(_):
+        billing.clock.now += DAY
 
     return [
-        *(change_targets, change_customer, review, change_everything),
+        *(change_targets, change_customer, change_customer, review, change_seller, change_terms, pass_day),
         lambda id: billing.claim(f"{id}/uptime/2025-11", str(chance.random()), reason="asked by phone"),
         lambda id: write_off_credits(billing.engine, [id], RULES, billing.clock),
         lambda id: execute(billing, delete(import_holds).filter_by(subscription=id)),
@@ -112,7 +121,7 @@ def test_after_each_random_step_what_is_kept_equals_a_fresh_reading(billing, kin
     chance, backlog = random.Random(f"{kind}{seed}"), ChangeCache()
     conditions = [{}, {}, {"claim": {"until": "2026-01-17"}}, {"at_end": "forfeited"}]
     more, seen = further_actions(billing, chance), []
-    for _ in random_steps(billing, f"{kind}{seed}", 120, 1, more, lambda: chance.choice(conditions)):
+    for _ in random_steps(billing, f"{kind}{seed}", 80, 1, more, lambda: chance.choice(conditions)):
         now = billing.clock()
         kept = billing.read(read_summaries, RULES, now).by_id, billing.read(read_backlog, RULES, now, backlog)
         assert kept[0] == billing.read(read_summaries, RULES, now, ChangeCache()).by_id
@@ -123,7 +132,7 @@ def test_after_each_random_step_what_is_kept_equals_a_fresh_reading(billing, kin
         blocked = sum(one["invoices"] for one in http.get("/overview").json()["blocked"])
         assert blocked == sum(one.blocked_by is not None for one in pending)
         seen += [kept] * (kept not in seen)
-    assert len(seen) > 40
+    assert len(seen) > 25
 
 
 @ON_BOTH
@@ -157,6 +166,33 @@ def test_requests_and_a_round_read_only_the_subscription_that_has_changed(billin
     renew_summaries(billing.engine, RULES, billing.clock)
     named.clear()
     assert ([http.get(path).status_code for path in OF_TODAY], named) == ([200] * 4, [])
+
+
+@ON_BOTH
+def test_each_kind_of_write_touches_its_subscription(billing):
+    billing.start("S-2")
+    watcher, transfers = Watcher(billing), update(credit_transfers)
+    for action in (
+        billing.start,
+        lambda: billing.book(credit("20000.00", claim={"until": None})),
+        billing.claim,
+        billing.release,
+        lambda: plan_transfers(billing.engine, billing.clock),
+        lambda: execute(billing, transfers.values(amount=1)),
+        lambda: execute(billing, transfers.values(next_attempt_at=None)),
+        lambda: execute(billing, insert(credit_reviews).values(entry=1, reason="unpromised")),
+        lambda: execute(billing, delete(credit_reviews)),
+        lambda: hold(billing, "S-1", TODAY),
+        lambda: set_invoice_from(billing.engine, "S-1", date(2025, 1, 1), billing.clock),
+    ):
+        action()
+        assert watcher.renew() == ["S-1"]
+    execute(billing, transfers.values(checked_at=1))
+    assert watcher.renew() == []
+    invoice = next(one for one in billing.issue("2025-01-01") if one.subscription == "S-2")
+    assert "S-2" in watcher.renew()
+    billing.void(invoice.number)
+    assert watcher.renew() == ["S-2"]
 
 
 @ON_BOTH

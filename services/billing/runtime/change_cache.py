@@ -6,7 +6,7 @@ read again where the log cannot tell what has changed: after a restore, new term
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from threading import Lock
 from typing import Any, Generic, NamedTuple, TypeVar
 
@@ -107,7 +107,7 @@ class ChangeCache(Generic[T]):
         """What `reading` returns, or has returned for the same `key` and tables. It is for short readings:
         any change repeats the whole of it."""
         with self._lock:
-            state, is_continued = self._read_state(connection, (key, now // HOUR), self._kept)
+            state, is_continued = _read_state(connection, (key, now // HOUR), self._kept)
             if not is_continued or state.sequence != self._kept.sequence:
                 self._kept = state._replace(result=reading())
             result: T = self._kept.result
@@ -129,49 +129,48 @@ class ChangeCache(Generic[T]):
         A superuser can get past the triggers without a trace. So periodic work gives `now`, and then reads
         everything once an hour, while other threads go on with what is kept.
         """
+
+        def renew(kept: _Kept) -> _Kept:
+            state, is_continued = _read_state(connection, key(), kept)
+            values = _update_values(connection, kept, state, reading) if is_continued else reading(None)
+            if values is kept.values:
+                return state._replace(values=values, result=kept.result)
+            values = {id: values[id] for id in sorted(values)}
+            return state._replace(values=values, result=combine(values))
+
         if now is not None and now // HOUR != self._hour:
-            kept = self._renew(connection, key, reading, combine, _Kept())
+            kept = renew(_Kept())
             with self._lock:
                 self._kept, self._hour = kept, now // HOUR
         else:
             with self._lock:
-                kept = self._kept = self._renew(connection, key, reading, combine, self._kept)
+                kept = self._kept = renew(self._kept)
         result: T = kept.result
         return result
 
-    def _renew(
-        self,
-        connection: Connection,
-        key: Callable[[], object],
-        reading: Callable[[Among], Mapping[str, V]],
-        combine: Callable[[Mapping[str, V]], T],
-        kept: _Kept,
-    ) -> _Kept:
-        state, is_continued = self._read_state(connection, key(), kept)
-        if not is_continued:
-            values = dict(reading(None))
-        elif state.sequence == kept.sequence:
-            return kept
-        else:
-            changed: Sequence[str] = connection.scalars(_CHANGED, {"seen": kept.sequence}).all()
-            values = dict(kept.values)
-            for id in changed:
-                values.pop(id, None)
-            for start in range(0, len(changed), MAX_IN_QUERY):
-                values.update(reading(changed[start : start + MAX_IN_QUERY]))
-            if all(values.get(id) == kept.values.get(id) for id in changed):
-                return state._replace(values=kept.values, result=kept.result)
-        values = {id: values[id] for id in sorted(values)}
-        return state._replace(values=values, result=combine(values))
 
-    @staticmethod
-    def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept, bool]:
-        """Where the database stands, and whether the log has all that has changed since `kept`."""
-        dialect = connection.dialect.name
-        triggers = tuple(connection.scalars(_TRIGGER_VERSIONS[dialect]))
-        row = connection.execute(_STATE, {"seen": kept.sequence}).one_or_none()
-        if row is None or len(triggers) != len(_TRIGGERS[dialect]):
-            return _Kept(), False
-        sequence, nonce, seen_nonce, terms = row
-        state = _Kept((key, triggers, terms), sequence, nonce)
-        return state, (state.mark, seen_nonce) == (kept.mark, kept.nonce)
+def _read_state(connection: Connection, key: object, kept: _Kept) -> tuple[_Kept, bool]:
+    """Where the database stands, and whether the log has all that has changed since `kept`."""
+    dialect = connection.dialect.name
+    triggers = tuple(connection.scalars(_TRIGGER_VERSIONS[dialect]))
+    row = connection.execute(_STATE, {"seen": kept.sequence}).one_or_none()
+    if row is None or len(triggers) != len(_TRIGGERS[dialect]):
+        return _Kept(), False
+    sequence, nonce, seen_nonce, terms = row
+    state = _Kept((key, triggers, terms), sequence, nonce)
+    return state, (state.mark, seen_nonce) == (kept.mark, kept.nonce)
+
+
+def _update_values(
+    connection: Connection, kept: _Kept, state: _Kept, reading: Callable[[Among], Mapping[str, V]]
+) -> Mapping[str, V]:
+    """The values as of `state`; the very object that is `kept` where none differs."""
+    if state.sequence == kept.sequence:
+        return kept.values
+    changed, new = connection.scalars(_CHANGED, {"seen": kept.sequence}).all(), dict[str, V]()
+    for start in range(0, len(changed), MAX_IN_QUERY):
+        new.update(reading(changed[start : start + MAX_IN_QUERY]))
+    if all(new.get(id) == kept.values.get(id) for id in changed):
+        return kept.values
+    gone = set(changed) - new.keys()
+    return {id: value for id, value in kept.values.items() if id not in gone} | new
