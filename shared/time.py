@@ -3,7 +3,7 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from functools import lru_cache
 
 SECOND = 1_000
@@ -17,7 +17,6 @@ FIRST_YEAR, LAST_YEAR = 1970, 2099
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _EPOCH_ORDINAL = _EPOCH.toordinal()
-_MILLISECOND = timedelta(milliseconds=1)
 
 
 class Instant(int):
@@ -41,15 +40,16 @@ def parse_instant(text: str) -> Instant:
     Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
     other bytes, and for an implausible year.
     """
-    # The usual form takes a shortcut, since every event has instants. `_parse` handles all others.
-    if len(text) == 24 and text[4:20:3] == "--T::." and text[23] == "Z":
-        try:
-            ms = (datetime.fromisoformat(text) - _EPOCH) // _MILLISECOND
-        except ValueError:
-            return _parse(text)  # it says what is wrong
-        if 0 <= ms <= _LAST:
-            return Instant(ms)
+    try:  # every event has instants, so the usual form is looked up in parts
+        return Instant(_hour_start(text[:14]) + _SECOND_OF[text[14:20]] + _MILLISECOND_OF[text[20:]])
+    except (KeyError, ValueError):
+        pass
     return _parse(text)
+
+
+@lru_cache(maxsize=256)
+def _hour_start(text: str) -> int:
+    return _parse(f"{text}00:00.000Z")
 
 
 def _parse(text: str) -> Instant:
@@ -72,6 +72,8 @@ _SIXTY = [f"{number:02d}" for number in range(60)]
 _SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
 """The seconds of an hour, as they are written."""
 _MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
+_SECOND_OF = {text: number * SECOND for number, text in enumerate(_SECOND_TEXTS)}
+_MILLISECOND_OF = {text: number for number, text in enumerate(_MILLISECOND_TEXTS)}
 
 
 def format_instant(ms: int) -> str:

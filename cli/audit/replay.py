@@ -22,7 +22,6 @@ from typing import IO, TYPE_CHECKING, get_args
 import click
 from msgspec import Raw, Struct
 
-from cli.audit.credit_totals import CreditTotals
 from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
@@ -54,6 +53,9 @@ _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
 _OBJECTS_PER_COLLECTION = 100_000
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
+
+_Entry = tuple[bytes, DecodedEntry | None, bool | None]
+"""A journal entry, what it decodes to where that is known already, and its `Fact.stated`."""
 
 
 class InvalidLine(ValueError):
@@ -143,8 +145,10 @@ def _replay_file(
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
         if as_totals:
+            from cli.audit.credit_totals import CreditTotals  # it loads the texts of four languages
+
             totals = CreditTotals(projection)
-            for offset, (entry, decoded) in enumerate(_entries(progress.count(lines), facts)):
+            for offset, (entry, decoded, _) in enumerate(_entries(progress.count(lines), facts)):
                 totals.apply(offset, entry, decoded)
             if totals.rejections:  # no total without them could be trusted
                 raise InvalidLine(
@@ -195,7 +199,7 @@ def late_facts_of_file(lines: Iterable[bytes]) -> list[LateFact]:
 def _replay_lines(
     projection: SlaProjection, lines: Iterable[bytes], facts: Facts | None = None
 ) -> Iterator[bytes]:
-    for offset, (entry, decoded) in enumerate(_entries(lines, facts)):
+    for offset, (entry, decoded, _) in enumerate(_entries(lines, facts)):
         for _, data in projection.apply(offset, entry, decoded):
             yield data
 
@@ -206,31 +210,32 @@ def journal_entries(lines: Iterable[bytes]) -> Iterator[bytes]:
     Probe results go through the uptime projection, and the changes of state that it emits are journalled at
     the same instant. Raises InvalidLine if a line is not a valid entry, or is older than the one before.
     """
-    return (entry for entry, _ in _entries(lines))
+    return (entry for entry, _, _ in _read_entries(lines))
 
 
-def _entries(
-    lines: Iterable[bytes], facts: Facts | None = None
-) -> Iterator[tuple[bytes, DecodedEntry | None]]:
-    """Yields each journal entry, and what it decodes to where that is known already. Adds it to `facts`."""
-    for offset, (entry, decoded, stated) in enumerate(_read_entries(lines)):
-        if facts is not None:
-            decoded = decoded or decode_entry_with_event(entry)
-            facts.add(offset, decoded, stated)
-        yield entry, decoded
+def _entries(lines: Iterable[bytes], facts: Facts | None) -> Iterator[_Entry]:
+    """Yields each journal entry, and adds it to `facts`."""
+    return _read_entries(lines) if facts is None else _note_facts(_read_entries(lines), facts)
 
 
-def _read_entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | None, bool | None]]:
-    """Each entry also comes with `Fact.stated`. Where the file has a target's probe results, only the states
-    that follow from them are the probes' own."""
+def _note_facts(entries: Iterable[_Entry], facts: Facts) -> Iterator[_Entry]:
+    for offset, (entry, decoded, stated) in enumerate(entries):
+        decoded = decoded or decode_entry_with_event(entry)
+        facts.add(offset, decoded, stated)
+        yield entry, decoded, stated
+
+
+def _read_entries(lines: Iterable[bytes]) -> Iterator[_Entry]:
+    """Where the file has a target's probe results, only the states that follow from them are the probes'
+    own."""
     targets: dict[str, TargetState] = {}
     last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):
         # Probe results come in runs, and for them the shortcut is a detour.
-        found = None if after_probe_event or b'"stated"' in text else line_as_entry(text)
+        found = None if after_probe_event else line_as_entry(text)
         if found and found[1].recorded_at >= last_recorded_at and type(found[1].event) not in _PROBE_EVENTS:
             last_recorded_at = found[1].recorded_at
-            yield *found, _is_probed(found[1], targets) if targets else None
+            yield found[0], found[1], _is_probed(found[1], targets) if targets else None
             continue
         if not text.strip():
             continue

@@ -58,6 +58,7 @@ class _Line(msgspec.Struct, kw_only=True, gc=False):
     recorded_at: str
     source: Source | None = None
     event: msgspec.Raw
+    stated: Any = msgspec.UNSET
 
 
 def _encode_value(value: object) -> str:
@@ -69,7 +70,7 @@ def _encode_value(value: object) -> str:
 
 
 def _decode_value(kind: type, value: Any) -> Any:
-    if not isinstance(value, str):
+    if type(value) is not str:
         raise ValueError(f"Expected `str`, got `{type(value).__name__}`")
     if kind is Instant:
         return parse_instant(value)
@@ -184,8 +185,8 @@ def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
         recorded_at, event = parse_instant(line.recorded_at), _event.decode(line.event)
     except (ValueError, *_DECODE_ERRORS):
         return None
-    if not line.recorded_at[20:23].isdigit():
-        return None  # the entry has the instant with three decimals
+    if line.stated is not msgspec.UNSET or not line.recorded_at[20:23].isdigit():
+        return None  # the entry has no such field, and has the instant with three decimals
     entry = _encoder.encode(line)
     if _SPACE in entry or _TAB in entry or _RETURN in entry or _NEWLINE in entry:
         entry = compact(entry)
