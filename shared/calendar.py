@@ -137,6 +137,13 @@ def term_of(day: date, starts_on: date, term_months: int) -> tuple[date, date]:
     return term_start(starts_on, term_months, index), term_start(starts_on, term_months, index + 1)
 
 
+@lru_cache(maxsize=65_536)
+def term_length(day: date, starts_on: date, term_months: int) -> int:
+    """How many days the term that contains `day` has."""
+    first, end = term_of(day, starts_on, term_months)
+    return (end - first).days
+
+
 def dates(first: date, end: date) -> Iterator[date]:
     """The dates from `first` to the one before `end`."""
     for offset in range((end - first).days):

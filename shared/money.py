@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import re
 from fractions import Fraction
+from math import gcd
 
 _AMOUNT = re.compile(r"(-?)(\d{1,16})(?:\.(\d{1,2}))?\Z", re.ASCII)
+_DECIMALS = tuple(f"{number:02d}" for number in range(100))
 _WITHOUT_MINOR_UNIT = frozenset(
     "AFN ALL BIF CLP COP DJF GNF HUF IDR IQD IRR ISK JPY KMF KPW KRW "  # noqa: SIM905
     "LAK LBP MGA MMK PYG RWF SOS SYP UGX VND VUV XAF XOF XPF YER".split()
@@ -40,8 +42,17 @@ def parse_amount(text: str) -> Amount:
 
 def format_amount(hundredths: int) -> str:
     """Writes an amount with two decimals: "33.27", "-0.05"."""
-    whole, rest = divmod(abs(hundredths), 100)
-    return f"{'-' if hundredths < 0 else ''}{whole}.{rest:02d}"
+    if hundredths < 0:
+        return f"-{format_amount(-hundredths)}"
+    return f"{hundredths // 100}.{_DECIMALS[hundredths % 100]}"
+
+
+def format_exact(hundredths: Fraction) -> str:
+    """Writes an amount that is not rounded, in whole units and lowest terms: "240/73", "12"."""
+    numerator, denominator = hundredths.as_integer_ratio()
+    common = gcd(numerator, 100)
+    numerator, denominator = numerator // common, denominator * 100 // common
+    return str(numerator) if denominator == 1 else f"{numerator}/{denominator}"
 
 
 def has_minor_unit(currency: str) -> bool:

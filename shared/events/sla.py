@@ -41,7 +41,7 @@ class QuarterFigures(Struct, frozen=True, gc=False):
     met: bool | None
 
 
-class MonthClosed(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+class MonthClosed(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     subscription: Id
     month: Id
@@ -60,7 +60,7 @@ class MonthClosed(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="
     """The period that ends with this month gives the customer the right to terminate."""
 
 
-class CreditGranted(Struct, frozen=True, tag=True, tag_field="type"):
+class CreditGranted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
     """The first revision of a credit."""
 
     account: Id

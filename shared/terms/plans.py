@@ -29,7 +29,7 @@ class ByDate(Struct, Generic[T], gc=False):
 
     def on(self, day: date) -> T:
         """The value in force on `day`; before the first change, the first value."""
-        return self.values[max(bisect_right(self.days, day) - 1, 0)]
+        return self.values[bisect_right(self.days, day, 1) - 1]
 
 
 PlanHistory = ByDate[str | None] | None

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shared.money import Amount, format_amount, parse_amount, round_half_up
+from shared.money import Amount, format_amount, format_exact, parse_amount, round_half_up
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -109,3 +109,8 @@ def test_money_is_never_a_float(path: str) -> None:
 
 FRACTIONS = {"exact / 100", "fee / 100", "fee * percent / 100"}
 """The divisions there are, each of a Fraction."""
+
+
+@given(st.fractions())
+def test_an_exact_amount_is_written_in_whole_units_and_lowest_terms(hundredths):
+    assert format_exact(hundredths) == str(hundredths / 100)

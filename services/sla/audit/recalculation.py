@@ -12,7 +12,7 @@ from services.sla.projections import credit_keys
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.credit_keys import CreditKey
 from services.sla.projections.credits import update_credits
-from services.sla.projections.sorted_dict import by_key, insert_sorted
+from services.sla.projections.sorted_dict import set_by_key
 from services.sla.projections.subscriptions import GrantedCredit, SubscriptionHistory
 from shared.calendar import day_start
 from shared.events import Credit
@@ -29,7 +29,7 @@ def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
     if (key := key_of(view, credit)) is None:
         return None
     subscription, dates = copy_credits(view.subscription), period_dates(key.period)
-    insert_sorted(credit_keys.granted_like(subscription, key), key.entry, _ALWAYS_REVISED, by_key)
+    set_by_key(credit_keys.granted_like(subscription, key), key.entry, _ALWAYS_REVISED)
     since = key.at if dates is None else day_start(dates[0], view.zone)
     for event in update_credits(replace(view, subscription=subscription), since, subscription.evaluated_at):
         if isinstance(event, Credit) and event.credit == credit:

@@ -12,7 +12,7 @@ from datetime import date
 from enum import IntEnum
 from functools import lru_cache
 from itertools import pairwise
-from typing import Any, cast
+from typing import Any
 
 from msgspec import Struct
 
@@ -109,7 +109,7 @@ class SubscriptionView(Struct, frozen=True):
     @property
     def window_start(self) -> int:
         """The first instant of the service window (ms)."""
-        return calendar.day_start(self.subscription.starts_on, self.zone)
+        return calendar.day_start(self.subscription.starts_on, self.terms.zone)
 
     @property
     def window_end(self) -> int:
@@ -149,7 +149,8 @@ class SubscriptionView(Struct, frozen=True):
 
     def first_day(self, month: date) -> date:
         """The first local date of the month that lies in the service window."""
-        return max(month, self.subscription.starts_on)
+        starts_on = self.subscription.starts_on
+        return month if month > starts_on else starts_on
 
     def terms_on(self, day: date) -> TermsVersion:
         """The terms in force on a local date, for the plan that the subscription has then."""
@@ -171,9 +172,9 @@ class SubscriptionView(Struct, frozen=True):
     @property
     def uses(self) -> TermsUse:
         """Which of the costly rules any terms have."""
-        if (uses := self.cache.get(TermsUse)) is not None:
-            return cast("TermsUse", uses)
-        self.cache[TermsUse] = uses = _find_uses(self.terms)
+        uses: TermsUse | None = self.cache.get(TermsUse)
+        if uses is None:
+            self.cache[TermsUse] = uses = _find_uses(self.terms)
         return uses
 
     def bridge_ms(self, instant: int) -> int:
@@ -264,12 +265,12 @@ def availability_without_limit(view: SubscriptionView, start: int, end: int) -> 
     if start >= end:
         return _NO_SPANS
     key = view.cache_key(start, end)
-    if (cached := view.cache.get(key)) is not None:
-        return cast("list[Span]", cached)
-    spans: list[Span] = []
-    for begins, ends, names in target_periods(view, start, end):
-        spans += _measure_targets(view, begins, ends, names)
-    view.cache[key] = spans = join_equal(spans)
+    spans: list[Span] | None = view.cache.get(key)
+    if spans is None:
+        spans = []
+        for begins, ends, names in target_periods(view, start, end):
+            spans += _measure_targets(view, begins, ends, names)
+        view.cache[key] = spans = join_equal(spans)
     return spans
 
 

@@ -14,7 +14,7 @@ from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.spans import by_date
 from services.sla.projections.subscriptions import daily_rate, term_days
 from shared import calendar
-from shared.money import Amount, format_amount, round_half_up
+from shared.money import Amount, format_amount, format_exact, round_half_up
 from shared.terms.model import BUILT_IN, CreditTerms, Exact
 from shared.terms.versions import TermsVersion
 from shared.time import DAY
@@ -125,7 +125,7 @@ def credit_amount(
 ) -> CreditAmount:
     """Rounds `exact` (hundredths) half up, once; a total that is not above the minimum is 0. The calculation
     keeps the fraction, in whole units."""
-    total, calculation = round_half_up(exact), {**calculation, "exact": str(exact / 100)}
+    total, calculation = round_half_up(exact), {**calculation, "exact": format_exact(exact)}
     if rules.minimum and 0 < total <= rules.minimum * 100:
         total, calculation["minimum"] = Amount(0), str(rules.minimum)
     return CreditAmount(total, terms, calculation, rules)

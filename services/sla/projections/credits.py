@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from datetime import date
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from services.sla.projections.availability import SubscriptionView, TermsUse, month_bounds
 from services.sla.projections.caps import apply_caps
 from services.sla.projections.credit_amounts import CreditAmount, no_credit
 from services.sla.projections.credit_keys import CreditKey, granted_like, month_key, outage_key, quarter_key
-from services.sla.projections.findings import Findings, findings_since
+from services.sla.projections.findings import Findings, review_since
 from services.sla.projections.late_credits import (
     growing_since,
     late_credits,
@@ -23,7 +23,7 @@ from services.sla.projections.late_credits import (
 )
 from services.sla.projections.outages import outage_credit, terms_of_outage
 from services.sla.projections.periods import month_name
-from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
+from services.sla.projections.sorted_dict import keys_since, set_by_key
 from services.sla.projections.subscriptions import (
     ClosedMonth,
     GrantedCredit,
@@ -42,13 +42,13 @@ _NOT_YET_COMPUTED = MonthFigures(-1, 0, 0, 0, None, None, "")
 
 def next_due(view: SubscriptionView) -> int | None:
     """The next instant (ms) at which a month closes or the service window ends."""
-    window_is_open = view.subscription.evaluated_at < view.window_end < NEVER
-    instants = [view.window_end] if window_is_open else []
-    if (closing := next_close(view)) is not None:
-        instants.append(closing[0])
-    if view.subscription.late_tickets and growing_since(view) < NEVER:
-        instants.append(next_conclusion(view))
-    return min(instants, default=None)
+    subscription, closing = view.subscription, next_close(view)
+    due = NEVER if closing is None else closing[0]
+    if subscription.ends_on is not None and subscription.evaluated_at < view.window_end:
+        due = min(due, view.window_end)
+    if subscription.late_tickets and growing_since(view) < NEVER:
+        due = min(due, next_conclusion(view))
+    return due if due < NEVER else None
 
 
 def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
@@ -57,7 +57,7 @@ def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
     closing = next_close(view)
     if closing is not None and closing[0] <= due:
         month = closing[1]
-        insert_sorted(view.subscription.months, month, ClosedMonth(0, _NOT_YET_COMPUTED), by_key)
+        set_by_key(view.subscription.months, month, ClosedMonth(0, _NOT_YET_COMPUTED))
         since = min(since, month_bounds(view, month)[0])
     return update_credits(view, since, due)
 
@@ -79,50 +79,74 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
     Returns an event for each one that differs from what was published before.
     """
     subscription = view.subscription
-    now = subscription.evaluated_at = max(subscription.evaluated_at, now)
-    first_month, start, findings = findings_since(view, since, now)
+    if now > subscription.evaluated_at:
+        subscription.evaluated_at = now
+    now = subscription.evaluated_at
+    review = review_since(view, since, now)
 
-    months: list[MonthClosed] = []
+    months: list[MonthClosed | Credit] = []
     periods: dict[CreditKey, CreditAmount] = {}
     quarters: dict[date, CreditAmount] = {}
     uses = view.cache.get(TermsUse) or view.uses  # every month asks, so a call is saved
-    for month, closed in items_since(subscription.months, first_month, by_key):
-        figures, shortfall = findings.of_month(view, month)
+    for month, figures, shortfall in review.months:
+        closed = subscription.months[month]
         if uses.termination and right_to_terminate(view, month, figures):
             figures = replace(figures, may_terminate=True)
         if figures != closed.figures:
             closed.revision, closed.figures = closed.revision + 1, figures
-            ids = subscription.account, subscription.subscription, month_name(month)
-            months.append(MonthClosed(*ids, closed.revision, **asdict(figures), journal=POSITION_PENDING))
+            months.append(_month_closed(subscription, month, closed.revision, figures))
         amount = shortfall and shortfall_credit(view, month, shortfall)
         if amount and figures.quarter:
             quarters[calendar.quarter_of(month)], amount = amount, None
         if amount or month in subscription.uptime_credits:
             periods[month_key(view, month)] = amount or no_credit(figures.terms)
     if quarters or subscription.quarter_credits:
-        periods |= _quarter_credits(view, calendar.quarter_of(first_month), quarters)
+        periods |= _quarter_credits(view, calendar.quarter_of(review.first_month), quarters)
         periods = dict(sorted(periods.items(), key=lambda item: item[0].name))
-    earned = _outage_credits(view, start, findings) | periods
+    earned = _outage_credits(view, review.start, review.findings) | periods
     if subscription.late_tickets:
-        earned |= late_credits(view, start, now)
+        earned |= late_credits(view, review.start, now)
     if not earned:
-        return [*months]
+        return months
     if uses.caps:
         earned = apply_caps(view, earned)
-    credits = [event for key, amount in earned.items() for event in _revise_credit(subscription, key, amount)]
+    credits = [
+        event for key, amount in earned.items() if (event := _revise_credit(subscription, key, amount))
+    ]
     if uses.caps:  # decreases first, so that no consumer ever sees a cap exceeded
         credits.sort(key=lambda credit: credit.amount >= 0)
     return [*months, *credits]
+
+
+def _month_closed(
+    subscription: SubscriptionHistory, month: date, revision: int, figures: MonthFigures
+) -> MonthClosed:
+    return MonthClosed(
+        subscription.account,
+        subscription.subscription,
+        month_name(month),
+        revision,
+        figures.window_ms,
+        figures.excluded_ms,
+        figures.unmeasured_ms,
+        figures.down_ms,
+        figures.uptime_percent,
+        figures.met,
+        figures.terms,
+        POSITION_PENDING,
+        figures.quarter,
+        figures.may_terminate,
+    )
 
 
 def _quarter_credits(
     view: SubscriptionView, first: date, earned: dict[date, CreditAmount]
 ) -> dict[CreditKey, CreditAmount]:
     """The credits of the quarters from `first` on that are `earned`, or were."""
-    known = items_since(view.subscription.quarter_credits or {}, first, by_key)
+    known = keys_since(view.subscription.quarter_credits or {}, first)
     return {
         quarter_key(view, quarter): earned.get(quarter) or no_credit(view.terms_of(quarter).version)
-        for quarter in (*earned, *(quarter for quarter, _ in known))
+        for quarter in (*earned, *known)
     }
 
 
@@ -136,15 +160,15 @@ def _outage_credits(view: SubscriptionView, start: int, findings: Findings) -> d
         for spans in findings.long_outages
     }
     # When the first terms bring another time zone, the service window can begin after a credited outage did.
-    known = items_since(granted, start if start > view.window_start else -NEVER, by_key)
+    known = keys_since(granted, start if start > view.window_start else -NEVER)
     return {
         outage_key(began): outages.get(began) or no_credit(terms_of_outage(view, began).version)
-        for began in sorted({*outages, *(began for began, _ in known)})
+        for began in sorted({*outages, *known})
     }
 
 
-def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: CreditAmount) -> list[Credit]:
-    """Returns the event that brings a credit to `amount`; nothing where its total is that already,
+def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: CreditAmount) -> Credit | None:
+    """Returns the event that brings a credit to `amount`; None where its total is that already,
     unless it is now to be claimed or forfeited by other rules: billing learns of those from a revision."""
     granted = granted_like(subscription, key)
     before = granted.get(key.entry)
@@ -153,23 +177,21 @@ def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: Cr
     if difference == 0 and not (
         before and before.total and conditions != (before.claim, before.is_forfeited)
     ):
-        return []
+        return None
     revision = before.revision + 1 if before else 1
-    insert_sorted(granted, key.entry, GrantedCredit(revision, amount.total, *conditions), by_key)
+    set_by_key(granted, key.entry, GrantedCredit(revision, amount.total, *conditions))
     event = CreditGranted if revision == 1 else CreditAdjusted
-    return [
-        event(
-            subscription.account,
-            subscription.subscription,
-            f"{subscription.subscription}/{key.cause}/{key.name}",
-            revision,
-            key.cause,
-            key.period,
-            Amount(difference),
-            amount.total,
-            subscription.currency,
-            amount.terms,
-            amount.calculation,
-            POSITION_PENDING,
-        )
-    ]
+    return event(
+        subscription.account,
+        subscription.subscription,
+        f"{subscription.subscription}/{key.cause}/{key.name}",
+        revision,
+        key.cause,
+        key.period,
+        Amount(difference),
+        amount.total,
+        subscription.currency,
+        amount.terms,
+        amount.calculation,
+        POSITION_PENDING,
+    )

@@ -13,7 +13,7 @@ from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.credit_amounts import by_hours
 from services.sla.projections.subscriptions import SubscriptionHistory
 from shared import calendar
-from shared.money import Amount
+from shared.money import Amount, format_exact
 from shared.terms.model import FeeBasis, Share
 
 
@@ -73,7 +73,7 @@ def by_share(
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
-    fields = {"percent_of_fee": str(share.percent_of_fee), "fee": str(fee / 100)}
+    fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
     percent = Fraction(share.percent_of_fee or 0) * len(days)
     exact = fee * percent / 100
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}

@@ -19,6 +19,7 @@ from services.sla.projections.availability import (
 from services.sla.projections.credit_amounts import DownSpan, clip
 from services.sla.projections.outages import counted_downtime, down_spans_to_credit, find_outages, is_long
 from services.sla.projections.periods import ends_quarter, idle_time, period_of
+from services.sla.projections.sorted_dict import keys_since
 from services.sla.projections.spans import overlay
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.uptime import Shortfall, month_figures, month_shortfall
@@ -54,6 +55,15 @@ class Findings(Struct, frozen=True):
         return found
 
 
+class Review(Struct, frozen=True):
+    """What `findings_since` returns, with the figures and the shortfall of each closed month in it."""
+
+    first_month: date
+    start: int
+    findings: Findings
+    months: list[tuple[date, MonthFigures, Shortfall | None]]
+
+
 def findings_since(view: SubscriptionView, since: int, now: int) -> tuple[date, int, Findings]:
     """Returns the first month that a change from `since` on can affect, its first instant, and the findings
     from there on, as of `now` (all in ms)."""
@@ -62,6 +72,17 @@ def findings_since(view: SubscriptionView, since: int, now: int) -> tuple[date, 
         month, start = _first_month_affected(view, max(since, view.window_start))
         view.cache[key] = found = month, start, _findings(view, start, now)
     return found
+
+
+def review_since(view: SubscriptionView, since: int, now: int) -> Review:
+    """Returns what months and credits are computed from at `now`, after a change from `since` on (ms)."""
+    months = view.subscription.months
+    key = "review", view.coverage, since, now, tuple(months)
+    if (review := view.cache.get(key)) is None:
+        first, start, findings = findings_since(view, since, now)
+        closed = [(month, *findings.of_month(view, month)) for month in keys_since(months, first)]
+        view.cache[key] = review = Review(first, start, findings, closed)
+    return review
 
 
 def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int]:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import date, timedelta
-from fractions import Fraction
 from functools import lru_cache
 
 from services.sla.projections.deadlines import TicketHistory, WorkEntry
@@ -232,8 +231,9 @@ def _quota(
         for day, price in zip(subscription.prices.days, subscription.prices.values, strict=True)
         if starts_on < day < last
     ]
-    yearly_price = Fraction(max(prices) * (_MONTHS // subscription.term_months), 100)
-    hours = int(yearly_price // Fraction(price_of_hour))
+    yearly_price = max(prices) * (_MONTHS // subscription.term_months)
+    numerator, denominator = price_of_hour.as_integer_ratio()
+    hours = yearly_price * denominator // (100 * numerator)
     return min(hours, _MAX_HOURS) * 60, version
 
 

@@ -12,7 +12,7 @@ from datetime import date
 from operator import attrgetter
 from typing import Any
 
-from msgspec.structs import replace
+from msgspec.structs import force_setattr
 
 from services.sla.projections import credits, quota, subscriptions, timeline
 from services.sla.projections.availability import SubscriptionView, TermsUse
@@ -26,7 +26,7 @@ from services.sla.projections.short_outages import changes_nothing
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import NEVER, Timeline
-from services.sla.projections.timers import DEADLINE, QUOTA, RESOLUTION, UPTIME, Timer, Timers
+from services.sla.projections.timers import DEADLINE, QUOTA, RESOLUTION, UPTIME, Timers
 from shared import calendar, events
 from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
 from shared.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
@@ -154,13 +154,13 @@ class SlaProjection:
         self, offset: int, emitted: Iterable[EmittedEvent]
     ) -> list[tuple[EmittedEvent, bytes]]:
         """Gives each event its journal position, and encodes it. Its bytes become part of the digest."""
-        history, encoded = self.history, []
+        partition, digest, encoded = self.history.partition, self.history.digest, []
         for index, event in enumerate(emitted):
-            position = JournalPosition(history.partition, offset, index, history.digest.hex())
-            event = replace(event, journal=position)
+            force_setattr(event, "journal", JournalPosition(partition, offset, index, digest.hex()))
             data = encode(event)
-            history.digest = extend_digest(history.digest, data)
+            digest = extend_digest(digest, data)
             encoded.append((event, data))
+        self.history.digest = digest
         return encoded
 
     # Targets
@@ -265,6 +265,7 @@ class SlaProjection:
     def _store_timeline(self, name: str, target: Timeline) -> None:
         self.history.targets[name] = target
         self._forget_timelines()
+        self._shared[name] = target  # or the store would decode it again
 
     def _forget_timelines(self) -> None:
         self._shared = {TermsUse: self._shared.get(TermsUse)}
@@ -380,26 +381,22 @@ class SlaProjection:
         credited as of that event: `known_at` (ms)."""
         history = self.history
         emitted: list[EmittedEvent] = []
-        while (timer := self._timers.first) is not None and timer.at <= history.recorded_at:
-            self._timers.pop()
-            if timer.kind == DEADLINE:
-                emitted.append(event := self._tickets.on_due(timer.ticket))
-                if type(event) is events.ResponseMissed:
-                    emitted += self._tickets.credit_lateness(
-                        timer.ticket, history.tickets[timer.ticket], max(timer.at, known_at)
-                    )
-                continue
-            if timer.kind == RESOLUTION:
-                emitted += self._tickets.on_resolution_due(timer.ticket)
-                continue
-            subscription = history.subscriptions[timer.subscription]
-            if timer.kind == QUOTA:
-                emitted += quota.on_due(subscription, history.tickets, history.terms, timer.at)
-                self._schedule_quota(subscription)
-            else:
-                view = self._view(subscription)
-                emitted += credits.on_due(view, timer.at)
+        for at, _, name, kind, ticket in self._timers.pop_due(history.recorded_at):
+            if kind == UPTIME:
+                view = self._view(history.subscriptions[name])
+                emitted += credits.on_due(view, at)
                 self._schedule_uptime(view)
+            elif kind == QUOTA:
+                subscription = history.subscriptions[name]
+                emitted += quota.on_due(subscription, history.tickets, history.terms, at)
+                self._schedule_quota(subscription)
+            elif kind == DEADLINE:
+                emitted.append(event := self._tickets.on_due(ticket))
+                if type(event) is events.ResponseMissed:
+                    now = max(at, known_at)
+                    emitted += self._tickets.credit_lateness(ticket, history.tickets[ticket], now)
+            else:
+                emitted += self._tickets.on_resolution_due(ticket)
         return emitted
 
     def _schedule_uptime(self, view: SubscriptionView) -> None:
@@ -416,17 +413,17 @@ class SlaProjection:
         if at is None:
             self._timers.cancel(kind, subscription.subscription)
         else:
-            self._timers.set(Timer(at, subscription.account, subscription.subscription, kind))
+            self._timers.set((at, subscription.account, subscription.subscription, kind, ""))
 
     def _schedule_deadline(self, name: str, ticket: TicketHistory) -> None:
         if ticket.timer_at is None:
             self._timers.cancel(DEADLINE, name)
         elif ticket.timer_at != self._timers.due_at(DEADLINE, name):
-            self._timers.set(Timer(ticket.timer_at, ticket.account, ticket.subscription, DEADLINE, name))
+            self._timers.set((ticket.timer_at, ticket.account, ticket.subscription, DEADLINE, name))
         if ticket.resolution is not None:
             self._timers.cancel(RESOLUTION, name)
             if (at := ticket.resolution.timer_at) is not None:
-                self._timers.set(Timer(at, ticket.account, ticket.subscription, RESOLUTION, name))
+                self._timers.set((at, ticket.account, ticket.subscription, RESOLUTION, name))
 
     def _view(self, subscription: SubscriptionHistory) -> SubscriptionView:
         if len(self._shared) > _MAX_SHARED:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import date
+from itertools import takewhile
 from typing import Any, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
+Ordered = TypeVar("Ordered", date, int)
 
 SortKey = Callable[[K, V], Any]
 
@@ -30,6 +33,19 @@ def items_since(items: dict[K, V], first: Any, sort_key: SortKey[K, V]) -> list[
             break
         result.append((key, items[key]))
     return result[::-1]
+
+
+def set_by_key(items: dict[Any, V], key: Any, value: V) -> None:
+    """Sets `items[key]` and keeps `items` in ascending order of their keys."""
+    if items and key < next(reversed(items)):
+        insert_sorted(items, key, value, by_key)
+    else:
+        items[key] = value
+
+
+def keys_since(items: dict[Ordered, V], first: Ordered) -> list[Ordered]:
+    """Returns the keys from `first` on, of `items` in ascending order of their keys."""
+    return [*takewhile(first.__le__, reversed(items))][::-1]
 
 
 def by_key(key: K, _: object) -> K:

@@ -156,13 +156,12 @@ def share_strings(subscriptions: dict[str, SubscriptionHistory]) -> dict[str, Su
 
 def term_days(subscription: SubscriptionHistory, day: date) -> int:
     """How many days the term that contains `day` has."""
-    first, end = calendar.term_of(day, subscription.starts_on, subscription.term_months)
-    return (end - first).days
+    return calendar.term_length(day, subscription.starts_on, subscription.term_months)
 
 
-def daily_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
-    """The price on `day` divided by the days of its term: hundredths of the currency unit, exact."""
-    return Fraction(subscription.prices.on(day), term_days(subscription, day))
+def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> Fraction:
+    """So many `times` the price on `day` divided by the days of its term: hundredths, exact."""
+    return Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
 
 
 def all_targets(subscription: SubscriptionHistory) -> set[str]:

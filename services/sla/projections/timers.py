@@ -7,7 +7,10 @@ months and credits, then first responses by ticket, then the quota, then resolut
 from __future__ import annotations
 
 import heapq
+from collections.abc import Iterator
 from typing import NamedTuple
+
+from services.sla.projections.timeline import NEVER
 
 UPTIME, DEADLINE, QUOTA, RESOLUTION = 0, 1, 2, 3
 """The kinds of timers."""
@@ -28,17 +31,22 @@ class Timer(NamedTuple):
         return self.ticket or self.subscription
 
 
+TimerFields = tuple[int, str, str, int, str]
+"""A `Timer` as a plain tuple, which is made and unpacked several times faster."""
+
+
 class Timers:
     """The timers of one journal partition."""
 
     def __init__(self) -> None:
         # A replaced or cancelled timer stays in the heap and is skipped: `_current` says which ones count.
-        self._heap: list[Timer] = []
+        self._heap: list[TimerFields] = []
         self._current: tuple[dict[str, int], ...] = ({}, {}, {}, {})
 
-    def set(self, timer: Timer) -> None:
+    def set(self, timer: TimerFields) -> None:
         """Sets `timer`, in place of an earlier one of the same kind and name."""
-        self._current[timer.kind][timer.name] = timer.at
+        at, _, subscription, kind, ticket = timer
+        self._current[kind][ticket or subscription] = at
         heapq.heappush(self._heap, timer)
 
     def cancel(self, kind: int, name: str) -> None:
@@ -51,21 +59,28 @@ class Timers:
 
     def any_due(self, now: int) -> bool:
         """Whether a timer may be due by `now` (ms): it may also be one that was replaced or cancelled."""
-        return bool(self._heap) and self._heap[0].at <= now
+        return self._heap[0][0] <= now if self._heap else False
 
     @property
     def first(self) -> Timer | None:
         """The timer that is due first."""
-        heap, current = self._heap, self._current
-        while heap:
-            timer = heap[0]
-            if current[timer.kind].get(timer.ticket or timer.subscription) == timer.at:
+        while self._heap:
+            timer = Timer(*self._heap[0])
+            if self.due_at(timer.kind, timer.name) == timer.at:
                 return timer
-            heapq.heappop(heap)
+            heapq.heappop(self._heap)
         return None
+
+    def pop_due(self, now: int) -> Iterator[TimerFields]:
+        """Removes and yields the timers that are due by `now` (ms) in order, also those set meanwhile."""
+        heap = self._heap
+        while heap and heap[0][0] <= now:
+            at, _, subscription, kind, ticket = timer = heapq.heappop(heap)
+            current, name = self._current[kind], ticket or subscription
+            if current.get(name) == at:
+                del current[name]
+                yield timer
 
     def pop(self) -> Timer:
         """Removes and returns the timer that is due first."""
-        timer = heapq.heappop(self._heap)
-        del self._current[timer.kind][timer.name]
-        return timer
+        return Timer(*next(self.pop_due(NEVER)))

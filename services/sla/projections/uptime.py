@@ -57,6 +57,7 @@ from shared.terms.rules import (
 from shared.time import HOUR, MINUTE
 
 _NO_TIER = Tier(Decimal(0), percent_of_fee=Decimal(0))
+_DAY = timedelta(days=1)
 _NO_TIME = dict.fromkeys(Availability, 0)
 
 _Figures = tuple[int, int, int, int, str | None, bool | None]
@@ -196,9 +197,9 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         rates = {"longer_than_ms": rule.longer_than_minutes * MINUTE, **rates}
     else:
         count = started_days(counted_ms)
-        exact = daily_rate(view.subscription, first_day) * count
+        exact = daily_rate(view.subscription, first_day, count)
         rates = {"days": [rate_line(view, first_day)] * count}
-    conditions = credit_conditions(version, end_on - timedelta(days=1))
+    conditions = credit_conditions(version, end_on - _DAY)
     return credit_amount(
         exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits
     )
@@ -224,7 +225,7 @@ def next_close(view: SubscriptionView) -> tuple[int, date] | None:
 
     A month in which the subscription has no service window, no target or no uptime promise is never closed.
     """
-    key = "next close", view.coverage, *view.subscription.months
+    key = "next close", view.coverage, tuple(view.subscription.months)
     if (found := view.cache.get(key)) is None:
         view.cache[key] = found = _find_next_close(view)
     return found

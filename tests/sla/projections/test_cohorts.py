@@ -6,6 +6,7 @@ import pytest
 
 from services.sla.projections import sla_projection
 from services.sla.projections.availability import SubscriptionView, availability_between
+from services.sla.projections.findings import findings_since
 from services.sla.projections.uptime import uptime_credit
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
 from shared import events
@@ -119,3 +120,13 @@ def test_a_correction_after_one_member_s_last_day_counts_for_the_others_alone() 
     story.record(state("2026-11-01 00:00", "up"), observed("2026-12-31 00:00"))
     emitted = story.record(corrected("2026-12-15 00:00", "2026-12-17 00:00", "down"))
     assert [(one.subscription, one.cause) for one in emitted] == [("S-2", "outage")]
+
+
+def test_findings_are_shared_by_subscriptions_that_differ_only_in_their_price():
+    story = watched_since_november(started("S-1", price="365.00"), started("S-2", price="730.00"))
+    history, cache = story.projection.history, {}
+    first, second = (
+        findings_since(SubscriptionView(each, history.targets, history.terms, cache), 0, history.recorded_at)
+        for each in history.subscriptions.values()
+    )
+    assert first is second
