@@ -128,6 +128,7 @@ def _kafka_streams(settings: KafkaSettings, _: Namespace) -> Iterator[Line]:
 
 def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield shared_server.measure(chosen.customers // 10)
+    yield shared_server.measure_beside_baseline(chosen.customers * 10)
 
 
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:

@@ -7,18 +7,18 @@ the same interpreter; this checkout; and this checkout with ten times the subscr
 
 from __future__ import annotations
 
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
 from datetime import date
 from pathlib import Path
 from statistics import median
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 
-from bench.baseline import ROOT, unpack_commit
+from bench.baseline import BASELINE, NO_BASELINE, ROOT, unpack_commit
+from bench.replay_cost import compile_source, measure_cost
 from bench.row import Row
 from shared import events
 from shared.events.codec import encode
@@ -29,23 +29,7 @@ RELEASE = "a31a384c"
 _START = parse_instant("2026-01-01T00:00:00.000Z")
 _HOURS, _WEEK_HOURS = 8_800, 168
 _MIN_SPEEDUP, _MAX_GROWTH = 10, 11
-
-# Linux counts a parent's memory towards the peak of its child, so a small process has to start the command.
-_LAUNCHER = """
-import resource, subprocess, sys
-command = [sys.executable, "-c", "from cli.main import run; run()", "replay", sys.argv[1]]
-subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
-used = resource.getrusage(resource.RUSAGE_CHILDREN)
-print(used.ru_utime + used.ru_stime, used.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10))
-"""
-
-
-class Cost(NamedTuple):
-    """The processor time and the peak memory of a replay, and the digest that it printed."""
-
-    cpu_s: float
-    mib: float
-    digest: str
+_MIN_GAIN = 1.5
 
 
 def history(subscriptions: int) -> Iterator[tuple[int, events.Event]]:
@@ -77,13 +61,12 @@ def measure(subscriptions: int = 1_000, rounds: int = 3) -> dict[str, Any]:
         few, many, empty = folder / "few", folder / "many", folder / "empty"
         _write(few, subscriptions)
         _write(many, 10 * subscriptions)
-        empty.touch()
         runs = {"empty": (ROOT, empty), "few": (ROOT, few), "many": (ROOT, many)}
         if unpack_commit(RELEASE, folder / "release"):
             runs["release"] = folder / "release", few
         for checkout, _ in runs.values():
-            _replay(checkout, empty, folder)  # neither side is to pay for compiling its source
-        costs = [{run: _replay(*runs[run], folder) for run in runs} for _ in range(rounds)]
+            compile_source(checkout, folder)
+        costs = [{run: measure_cost(*runs[run], folder) for run in runs} for _ in range(rounds)]
     digests = {each[run].digest for each in costs for run in ("few", "release") if run in runs}
     assert len(digests) == 1, f"the same year has different digests: {digests}"
     return {
@@ -94,23 +77,35 @@ def measure(subscriptions: int = 1_000, rounds: int = 3) -> dict[str, Any]:
     }
 
 
+def measure_beside_baseline(subscriptions: int = 100_000) -> dict[str, Any]:
+    """One replay with this checkout, and one with the baseline where the repository has it."""
+    with tempfile.TemporaryDirectory() as name:
+        folder, checkouts, costs = Path(name), {"now": ROOT}, {}
+        _write(folder / "year", subscriptions)
+        if unpack_commit(BASELINE, folder / "baseline"):
+            checkouts["baseline"] = folder / "baseline"
+        for run, checkout in checkouts.items():
+            compile_source(checkout, folder)
+            costs[run] = measure_cost(checkout, folder / "year", folder)
+    assert len({each.digest for each in costs.values()}) == 1, f"the same year has other digests: {costs}"
+    return {
+        "part": "shared server beside the baseline",
+        "subscriptions": subscriptions,
+        "cpu_s": {run: round(each.cpu_s, 1) for run, each in costs.items()},
+        "mib": {run: round(each.mib) for run, each in costs.items()},
+    }
+
+
 def _write(file: Path, subscriptions: int) -> None:
     with file.open("wb") as lines:
         for at, event in history(subscriptions):
             lines.write(b'{"recorded_at":"%b","event":%b}\n' % (format_instant(at).encode(), encode(event)))
 
 
-def _replay(checkout: Path, file: Path, folder: Path) -> Cost:
-    """`python -c` finds modules in its working directory first, so that decides whose code runs."""
-    environment = {"PYTHONPYCACHEPREFIX": str(folder / "compiled")}
-    command = [sys.executable, "-c", _LAUNCHER, str(file)]
-    done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=True)
-    cpu_s, mib = map(float, done.stdout.split())
-    return Cost(cpu_s, mib, done.stderr.partition("digest ")[2].split()[0])
-
-
 def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows for a line of `measure`."""
+    """The rows for a line of `measure` or `measure_beside_baseline`."""
+    if line["part"] == "shared server beside the baseline":
+        return [_gain(line["subscriptions"], line["cpu_s"], line["mib"])]
     if line["part"] != "shared server":
         return []
     what = f"Speed of a year of {line['subscriptions']:,} subscriptions on one server, beside release 0.1.0"
@@ -122,6 +117,14 @@ def rows(line: dict[str, Any]) -> list[Row]:
     else:
         speed = Row(what, f">= {_MIN_SPEEDUP}x", f"not measured: this clone has no commit {RELEASE}", None)
     return [speed, _growth("Processor time", cpu_s, "s"), _growth("Peak memory", line["mib"], "MiB")]
+
+
+def _gain(subscriptions: int, cpu_s: dict[str, float], mib: dict[str, int]) -> Row:
+    what = f"Speed of a year of {subscriptions:,} subscriptions on one server, beside the baseline"
+    if "baseline" not in cpu_s:
+        return Row(what, f">= {_MIN_GAIN}x", NO_BASELINE, None)
+    times, costs = cpu_s["baseline"] / cpu_s["now"], (f"{cpu_s[run]} s in {mib[run]} MiB" for run in cpu_s)
+    return Row(what, f">= {_MIN_GAIN}x", f"{times:.2f}x ({' and '.join(costs)})", times >= _MIN_GAIN)
 
 
 def _growth(what: str, costs: dict[str, float], unit: str) -> Row:

@@ -11,9 +11,7 @@ SHA-256 digest with it. The replay must end with the known digest.
 from __future__ import annotations
 
 import heapq
-import os
 import random
-import subprocess
 import sys
 import tempfile
 import time
@@ -29,8 +27,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from bench.baseline import BASELINE, ROOT, unpack_commit
+from bench.replay_cost import compile_source, measure_cost
 from bench.row import Row
-from bench.workload import GARANT
 from services.sla.projections.deadlines import ResponseTerms
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
@@ -51,7 +50,7 @@ TARGET_PARTITIONS, JOURNAL_PARTITIONS = 12, 6
 FIRST_YEAR = 2026
 DIGEST = "f78cf2bdbb112c0828b489918ecae484d59474e490d0ae27d3696c948e463c18"
 """Of the first year and every event that it causes."""
-_MAX_REPLAY_S, _MAX_TIMES_FLOOR, _MAX_GROWTH = 60, 5, 1.25
+_MAX_REPLAY_S, _MAX_TIMES_FLOOR, _MAX_GROWTH = 60, 4, 1.25
 _ZONE = BUILT_IN.zone
 _CONFIRMED_AFTER = 2 * MINUTE
 _CLOSE_AFTER = BUILT_IN.uptime.close_after_hours * HOUR
@@ -298,23 +297,36 @@ def measure(years: int) -> Iterator[dict[str, Any]]:
         }
 
 
-def measure_replay(rounds: int = 7) -> dict[str, Any]:
-    """What `garant replay` takes for a year, and the floor: the medians of so many `rounds`, in turn."""
-    with tempfile.TemporaryDirectory() as folder:
-        file = Path(folder) / "year.jsonl"
+def measure_replay(rounds: int = 5) -> dict[str, Any]:
+    """What `garant replay` takes for a year, here and in the baseline, and the floor: the medians of so many
+    `rounds`, in turn."""
+    with tempfile.TemporaryDirectory() as name:
+        folder, checkouts = Path(name), [ROOT]
+        file = folder / "year.jsonl"
         with file.open("wb") as lines:
             lines.writelines(replay_lines(Vendor().history(1)))
         with file.open("rb") as lines:
             events_in_year = sum(1 for _ in lines)
-        times = [(_floor_s(file), *_replay_s(file)) for _ in range(rounds)]
-    floor_s, cpu_s, wall_s = map(median, zip(*times, strict=True))
+        if unpack_commit(BASELINE, folder / "baseline"):
+            checkouts.append(folder / "baseline")
+        for checkout in checkouts:
+            compile_source(checkout, folder)
+        floors, costs = [], []
+        for _ in range(rounds):
+            floors.append(_floor_s(file))
+            costs.append([measure_cost(checkout, file, folder) for checkout in checkouts])
+    digests = {each.digest for both in costs for each in both}
+    assert digests == {DIGEST}, f"the year has another digest: {digests}"
+    cpu_s, *baseline_s = (median(each.cpu_s for each in runs) for runs in zip(*costs, strict=True))
+    floor_s = median(floors)
     return {
         "part": "replay",
         "events": events_in_year,
-        "wall_s": round(wall_s, 1),
+        "wall_s": round(median(both[0].wall_s for both in costs), 1),
         "cpu_s": round(cpu_s, 2),
         "floor_s": round(floor_s, 2),
         "times_floor": round(cpu_s / floor_s, 2),
+        "baseline_times_floor": round(baseline_s[0] / floor_s, 2) if baseline_s else None,
     }
 
 
@@ -326,17 +338,6 @@ def _floor_s(file: Path) -> float:
             msgspec.json.decode(line)
             digest = sha256(digest + line).digest()
     return time.process_time() - began
-
-
-def _replay_s(file: Path) -> tuple[float, float]:
-    """The processor time of the whole command, with any process that it starts, and its time by the clock."""
-    before, began = os.times(), time.monotonic()
-    done = subprocess.run(
-        [GARANT, "replay", file], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=True
-    )
-    wall_s, after = time.monotonic() - began, os.times()
-    assert f"digest {DIGEST}" in done.stderr, f"the year has another digest: {done.stderr}"
-    return after.children_user + after.children_system - before.children_user - before.children_system, wall_s
 
 
 def measure_growth(years: int) -> dict[str, Any]:
@@ -352,12 +353,13 @@ def rows(line: dict[str, Any]) -> list[Row]:
             line["wall_s"],
             line["times_floor"],
         )
+        before = f"; the baseline {old:.1f}x" if (old := line.get("baseline_times_floor")) else ""
         return [
             Row(what, f"<= {_MAX_REPLAY_S} s", f"{wall_s} s", wall_s <= _MAX_REPLAY_S),
             Row(
                 "That replay's processor time, beside only decoding and hashing its lines",
                 f"<= {_MAX_TIMES_FLOOR}x",
-                f"{times:.1f}x ({line['cpu_s']} s and {line['floor_s']} s)",
+                f"{times:.1f}x ({line['cpu_s']} s and {line['floor_s']} s){before}",
                 times <= _MAX_TIMES_FLOOR,
             ),
         ]
