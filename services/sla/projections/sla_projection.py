@@ -92,7 +92,8 @@ class SlaProjection:
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,
             events.ClockAdvanced: self._clock_advanced,
-        } | self._tickets.handlers
+            **self._tickets.handlers,
+        }
 
     @property
     def next_due(self) -> int | None:

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import date
 from itertools import takewhile
 from typing import Any, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
-Ordered = TypeVar("Ordered", date, int)
 
 SortKey = Callable[[K, V], Any]
 
@@ -43,7 +41,7 @@ def set_by_key(items: dict[Any, V], key: Any, value: V) -> None:
         items[key] = value
 
 
-def keys_since(items: dict[Ordered, V], first: Ordered) -> list[Ordered]:
+def keys_since(items: dict[K, V], first: Any) -> list[K]:
     """Returns the keys from `first` on, of `items` in ascending order of their keys."""
     return [*takewhile(first.__le__, reversed(items))][::-1]
 
