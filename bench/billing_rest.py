@@ -4,7 +4,8 @@
 in the same minute. It is asked for /live, /ready and /metrics as often as the chart does, and a stand-in for
 support says that no email has bounced. What counts is the processor time of billing and of all processes of
 the database server, from after the first round on. The gauges must agree with a plain reading of the whole
-ledger. Then come 40 s in which a subscription is cancelled, and the requests of the console's pages.
+ledger. Then come 40 s in which a subscription is cancelled, and after a further change the requests of
+the console's pages.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ import urllib.request
 import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
-from datetime import timedelta
+from datetime import date, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -108,8 +109,7 @@ def measure(
         memory = [one.process.memory_info().rss / 2**20 for one in every]
         for one in every:
             one.check()
-            end = msgspec.json.encode({"ends_on": _TODAY + timedelta(days=90)})
-            one.ask(f"/subscriptions/{_SUBSCRIPTION}/cancellation", end)
+            one.cancel(_TODAY + timedelta(days=90))
         after_change = _watch(every, _CHANGE_S)
         return [
             {
@@ -123,7 +123,7 @@ def measure(
                 "of_it_server": round(at_rest[place][1], 2),
                 "percent_after_change": round(sum(after_change[place]), 2),
                 "mib": round(memory[place]),
-                "pages_ms": {page: one.time_requests(paths) for page, paths in _PAGES.items()},
+                "pages_ms": one.time_pages(),
                 "peak_mib": one.peak_mib(),
             }
             for place, one in enumerate(every)
@@ -266,12 +266,19 @@ class _Billing:
                 server += sum(process.cpu_times()[:4])
         return sum(self.process.cpu_times()[:4]), server
 
-    def time_requests(self, paths: Sequence[str]) -> int:
-        """The processor time (ms) of these requests, of which no answer is in a cache."""
-        before = sum(self.used_s())
-        for path in paths:
-            self.ask(path)
-        return round((sum(self.used_s()) - before) * 1_000)
+    def cancel(self, ends_on: date) -> None:
+        self.ask(f"/subscriptions/{_SUBSCRIPTION}/cancellation", msgspec.json.encode({"ends_on": ends_on}))
+
+    def time_pages(self) -> dict[str, int]:
+        """The processor time (ms) of each page's requests, just after a subscription has ended."""
+        self.cancel(_TODAY)
+        times = {}
+        for page, paths in _PAGES.items():
+            before = sum(self.used_s())
+            for path in paths:
+                self.ask(path)
+            times[page] = round((sum(self.used_s()) - before) * 1_000)
+        return times
 
     def peak_mib(self) -> int:
         lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()

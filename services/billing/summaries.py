@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from itertools import islice
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
@@ -59,6 +59,11 @@ class Summary(Struct, frozen=True, gc=False):
     """The currency, number and sum of the invoices that wait after an import."""
 
 
+@lru_cache(maxsize=20_000)  # after a change nearly all are as before, and building them takes longest
+def _describe_target(target: str | None, subscriptions: int, account: str) -> Dependents:
+    return Dependents(target=target, subscriptions=subscriptions, account=account)
+
+
 class Summaries:
     """The summaries by id, and what follows from them, each worked out when it is first needed. Callers must
     change none of it."""
@@ -77,13 +82,10 @@ class Summaries:
 
     @cached_property
     def promised_targets(self) -> list[Dependents]:
-        accounts: dict[str | None, list[str]] = {}
-        for one in self.by_id.values():
-            for target in one.promised:
-                accounts.setdefault(target, []).append(one.account)
+        counts = Counter(target for one in self.by_id.values() for target in one.promised)
+        first = {target: one.account for one in reversed([*self.by_id.values()]) for target in one.promised}
         return [
-            Dependents(target=target, subscriptions=len(every), account=every[0])
-            for target, every in accounts.items()
+            _describe_target(target, subscriptions, first[target]) for target, subscriptions in counts.items()
         ]
 
     @cached_property

@@ -14,6 +14,7 @@ from services.billing.customers.seller.store import store_seller
 from services.billing.customers.store import delete_customer, put_customer
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.write_offs import write_off_credits
+from services.billing.runtime import change_cache
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import list_subscription_ids, record_event, set_invoice_from
 from services.billing.summaries import read_summaries, renew_summaries
@@ -263,6 +264,17 @@ def test_the_log_drops_old_rows_and_a_reader_that_needs_them_reads_everything(bi
         51_000
     ]
     assert behind.renew() == "all"
+
+
+@pytest.mark.parametrize(("changed", "expected"), [(3, ["S-0", "S-1", "S-2"]), (4, "all")])
+def test_changes_are_read_in_pages_unless_they_touch_over_a_third(billing, monkeypatch, changed, expected):
+    monkeypatch.setattr(change_cache, "MAX_IN_QUERY", 2)
+    for id in IDS:
+        billing.start(id)
+    watcher = Watcher(billing)
+    for id in IDS[:changed]:
+        billing.cancel("2026-01-01", id)
+    assert watcher.renew() == expected
 
 
 def test_a_request_does_not_wait_for_the_hourly_reading(billing):

@@ -168,6 +168,8 @@ def _update_values(
     if state.sequence == kept.sequence:
         return kept.values
     changed, new = connection.scalars(_CHANGED, {"seen": kept.sequence}).all(), dict[str, V]()
+    if len(changed) > max(MAX_IN_QUERY, len(kept.values) // 3):
+        return reading(None)  # it takes about a third of the time for each subscription
     for start in range(0, len(changed), MAX_IN_QUERY):
         new.update(reading(changed[start : start + MAX_IN_QUERY]))
     if all(new.get(id) == kept.values.get(id) for id in changed):
