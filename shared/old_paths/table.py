@@ -467,6 +467,9 @@ NAMES: dict[str, dict[str, str]] = {
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
+    "services.sla.checkpoints.contents": {
+        "services.sla.checkpoints.deprecated": "Checkpoint pack_checkpoint unpack_state"
+    },
     "services.sla.journal_writer": {
         "services.sla.journal_entries": "SOURCE",
         "services.sla.journal_routing": "GLOBAL_TOPICS",

@@ -17,13 +17,15 @@ from services.sla.audit.credit_proof import explain_from_checkpoints
 from services.sla.audit.credit_revisions import replay_records
 from services.sla.audit.explanation import explain_credit
 from services.sla.audit.quick_explanation import explain_progressively
-from services.sla.checkpoints import keeper, store, writer
-from services.sla.checkpoints.contents import credit_state, pack_checkpoint, pack_index
+from services.sla.checkpoints import keeper, segments, store, writer
+from services.sla.checkpoints.contents import credit_state, name_values, pack_index, pack_interval
+from services.sla.checkpoints.deltas import find_deltas
 from services.sla.checkpoints.store import CheckpointReader, Listed, open_store
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.fetching.range_reader import RangeReader, open_range_reader
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.state_store import Piece
 from shared.events import (
     ClockAdvanced,
     CreditGranted,
@@ -122,6 +124,16 @@ def catalog_of(settings):
     return found and found[1]
 
 
+def kept_pieces(settings):
+    """What compaction leaves of the checkpoints, by key."""
+    last_values = {one.key: one.value for one in read_topic(settings, SLA_STATE)}
+    return {key: value for key, value in last_values.items() if value and key.startswith(b"checkpoint/")}
+
+
+def listed_keys(settings):
+    return {key for stored in catalog_of(settings).stored for key in stored.keys}
+
+
 def garant(*arguments):
     result = CliRunner().invoke(app, arguments)
     return result.exit_code, " ".join(result.stdout.split())
@@ -142,6 +154,7 @@ def installation(topics):
 def test_every_credit_is_explained_from_checkpoints_as_by_the_full_replay(topics, monkeypatch, billing):
     """The writer stops and goes on several times, also in the middle of an interval."""
     monkeypatch.setattr(writer, "_INTERVALS_A_ROUND", 4)
+    monkeypatch.setattr(segments, "_SHARD_BYTES", 500)
     for start, end in ((0, 23), (23, 25), (25, len(RECORDS))):
         record(topics, RECORDS[:end], start)
         update_checkpoints(topics, 0)
@@ -152,9 +165,7 @@ def test_every_credit_is_explained_from_checkpoints_as_by_the_full_replay(topics
         assert quick.replay_agrees
         assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
     assert wrong_checkpoints() == []
-    last_values = {one.key: one.value for one in read_topic(topics, SLA_STATE)}
-    listed = {f"{stored.key}/0".encode() for stored in catalog_of(topics).stored}
-    assert {key for key, value in last_values.items() if value} == {store.CATALOG_KEY, *listed}
+    assert set(kept_pieces(topics)) == listed_keys(topics)
 
 
 def test_the_command_says_what_was_checked(installation):
@@ -210,7 +221,7 @@ def test_what_is_read_does_not_grow_with_history(installation, monkeypatch):
     update_checkpoints(installation, 0)
     explain()
     assert counts[0] < len(RECORDS) / 2
-    assert counts[1] <= counts[0] + 8  # the catalog is followed by the deletions of what it replaced
+    assert counts[1] <= counts[0] + 2  # a segment more of deltas and of facts
 
 
 def test_without_a_checkpoint_the_whole_journal_is_replayed_and_that_is_said(topics):
@@ -256,9 +267,11 @@ def forge(settings, position=15):
             projection = SlaProjection(projection.history)
             state = credit_state(projection.history)
     after = [(event.journal.offset, data) for event, data in emitted if event.journal.offset > position]
+    deltas = {name: [delta] for name, delta in find_deltas(position, {}, name_values(state))}
     with open_store(settings, 0) as saving:
-        listed = Listed(position, 29, saving.save(pack_checkpoint(state, after)))
-        saving.save_catalog(replace(catalog_of(settings), checkpoints=(listed,)))
+        listed = Listed(position, 29, saving.save(pack_interval(state, after)))
+        forged = segments.extend_segments(None, saving, 0, (), deltas)
+        saving.save_catalog(replace(catalog_of(settings), checkpoints=(listed,), deltas=forged))
     return emitted
 
 
@@ -310,6 +323,26 @@ def test_unusable_checkpoints_are_not_used_and_are_written_again(installation, r
             saving.save_catalog(replace(catalog, target_events=moved))
     status, text = garant("explain", OUTAGE)
     assert (status, "replay agrees: " in text, reason in text) == (0, True, True)
+    update_checkpoints(installation, 0)
+    assert explain_from_checkpoints(installation, OUTAGE).replay_agrees
+
+
+def test_deltas_are_not_added_to_those_of_another_state(installation):
+    catalog = catalog_of(installation)
+    with open_store(installation, 0) as saving:
+        saving.save_catalog(replace(catalog, deltas=(), state_sha256=b"other"))
+    update_checkpoints(installation, 0)
+    assert explain_from_checkpoints(installation, OUTAGE).replay_agrees
+
+
+def test_a_segment_that_is_gone_is_found_by_verify_and_written_again_at_the_next_merge(installation, billing):
+    catalog = catalog_of(installation)
+    gone = store.Segment(1, (store.Stored("checkpoint/gone", (Piece(10**6, b""),)),))
+    with open_store(installation, 0) as saving:
+        saving.save_catalog(replace(catalog, deltas=(*catalog.deltas, gone)))
+    assert "because a piece of a checkpoint is damaged or gone" in garant("explain", OUTAGE)[1]
+    assert wrong_checkpoints() == ["changed-checkpoint:sla.journal/0/deltas"]
+    record(installation, journal(history(130)), len(RECORDS))
     update_checkpoints(installation, 0)
     assert explain_from_checkpoints(installation, OUTAGE).replay_agrees
 

@@ -9,17 +9,20 @@ from msgspec import Struct
 
 from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints.contents import (
-    Checkpoint,
     CreditOffsets,
+    SavedInterval,
     Shards,
     TargetEvents,
     credit_state,
     index_credit,
     index_target_event,
-    unpack_state,
+    name_values,
+    unpack_observed,
     unpack_target_events,
 )
+from services.sla.checkpoints.deltas import PastValues
 from services.sla.checkpoints.saved_facts import load_facts
+from services.sla.checkpoints.segments import Lists, SegmentReader
 from services.sla.checkpoints.store import (
     VERSION,
     Catalog,
@@ -38,7 +41,7 @@ from shared.topics import CREDITS
 
 class CheckedCheckpoints(Struct):
     """How many checkpoints were compared, and what is wrong: by the journal offset, or else "catalog",
-    "target-events", "facts" or "credits"."""
+    "deltas", "target-events", "facts" or "credits"."""
 
     compared: int = 0
     wrong: dict[str, str] = {}
@@ -54,7 +57,9 @@ class CheckpointCheck:
         self._history = history
         self._catalog: Catalog | None = None
         self._waiting: dict[int, list[Stored]] = {}
-        self._loaded: dict[Stored, Checkpoint] = {}
+        self._loaded: dict[Stored, SavedInterval] = {}
+        self._deltas: Lists | None = None
+        self._past = PastValues()
         self._target_events = TargetEvents()
         self._indexed: TargetEvents | None = None
         self._facts = Facts()
@@ -77,7 +82,9 @@ class CheckpointCheck:
             self._waiting.setdefault(listed.position, []).append(listed.stored)
         for listed in catalog.checkpoints[-1:]:
             with self._noting(str(listed.position)):
-                self._loaded[listed.stored] = reader.load(partition, listed.stored, Checkpoint)
+                self._loaded[listed.stored] = reader.load(partition, listed.stored, SavedInterval)
+        with self._noting("deltas"):
+            self._deltas = SegmentReader(reader, partition, catalog.deltas).load_all()
         with self._noting("target-events"):
             self._indexed = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
         with self._noting("facts"):
@@ -115,13 +122,16 @@ class CheckpointCheck:
 
     def _compare_state(self) -> None:
         history = self._history
+        if self._deltas is None:  # no checkpoint can be used, and that is noted once
+            return
         for stored in self._waiting.pop(history.position, ()):
             self.result.compared += 1
             with self._noting(str(history.position)):
-                checkpoint = self._loaded.get(stored) or self._reader.load(
-                    history.partition, stored, Checkpoint
+                interval = self._loaded.get(stored) or self._reader.load(
+                    history.partition, stored, SavedInterval
                 )
-                if unpack_state(checkpoint) != credit_state(history):
+                state, values = credit_state(history), self._past.at(history.position, self._deltas)
+                if (values, unpack_observed(interval)) != (name_values(state), state.observed):
                     raise CheckpointUnusable("its state is not the one that the journal leads to")
 
     @contextmanager

@@ -1,7 +1,7 @@
 """What a checkpoint contains, and the two indexes that are kept beside the checkpoints.
 
-Subscriptions and targets are packed in shards by name. Whoever explains a credit unpacks only those of one
-subscription and its targets, however many others there are.
+The state is kept as one value for each subscription and target. Whoever explains a credit rebuilds only those
+of one subscription and its targets, however many others there are.
 """
 
 from __future__ import annotations
@@ -19,10 +19,14 @@ from services.sla.audit.credit_revisions import target_event
 from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.history import History
 from services.sla.projections.subscriptions import SubscriptionHistory
-from shared.events.codec import Undecodable, decode_credit, encode_state
+from services.sla.projections.timeline import Timeline
+from shared.events.codec import Undecodable, decode_credit, encode_state, state_decoder
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN
+from shared.time import DAY
 
+COMMON, SUBSCRIPTION, TIMELINE, TICKETS = "common", "subscription/", "timeline/", "tickets/"
+"""How the names of a state's values begin."""
 _NAMES_A_SHARD = 200
 
 Shards: TypeAlias = list[bytes]
@@ -44,21 +48,19 @@ class CreditState(Struct, frozen=True):
     timelines: dict[str, bytes]
     tickets: dict[str, bytes] = {}
     """By subscription, the tickets that have a late credit or can still earn one."""
+    observed: dict[str, int] = {}
+    """Until when each target was observed (ms), for those of the last day. It is left out of their timelines,
+    which would otherwise change every hour."""
 
 
-class Checkpoint(Struct, frozen=True, array_like=True):
-    """A `CreditState`, and the events that the following entries caused, up to the last credit among them.
+class SavedInterval(Struct, frozen=True, array_like=True):
+    """What is new in every checkpoint. The rest of its state is rebuilt from deltas."""
 
-    The events are there to calculate the running digest. They need not be trusted: with other bytes, the
-    digest of a published credit would not come out.
-    """
-
-    common: bytes
-    subscriptions: Shards
-    timelines: Shards
+    observed: Shards
     events: bytes
-    """Compressed: a list with the offset of the entry and the bytes of each event."""
-    tickets: Shards = []
+    """What the following entries caused, up to the last credit among them. Compressed: a list with the offset
+    of the entry and the bytes of each event. They are there to calculate the running digest, and need not be
+    trusted: with other bytes, the digest of a published credit would not come out."""
 
 
 def credit_state(history: History) -> CreditState:
@@ -76,11 +78,17 @@ def credit_state(history: History) -> CreditState:
         terms,
         held=history.held,
     )
+    timelines, observed = {}, {}
+    for name, timeline in history.targets.items():
+        if timeline.through > history.recorded_at - DAY:
+            observed[name] = int(timeline.through)
+        timelines[name] = encode_state(replace(timeline, through=0) if name in observed else timeline)
     return CreditState(
         encode_state(common),
-        {name: _encode_subscription(one, history.recorded_at) for name, one in history.subscriptions.items()},
-        {name: encode_state(timeline) for name, timeline in history.targets.items()},
+        {name: _encode_subscription(one) for name, one in history.subscriptions.items()},
+        timelines,
         _encode_tickets(history) if any(one.support and one.support.late_credit for one in plans) else {},
+        observed,
     )
 
 
@@ -94,31 +102,48 @@ def _encode_tickets(history: History) -> dict[str, bytes]:
     return {subscription: encode_state(tickets) for subscription, tickets in kept.items()}
 
 
-def _encode_subscription(subscription: SubscriptionHistory, now: int) -> bytes:
-    # `evaluated_at` depends on which updates without effect were skipped, and so on restarts and releases.
-    # All that was due by `now` has happened, so `now` leads to the same events.
+def _encode_subscription(subscription: SubscriptionHistory) -> bytes:
     years = {
         day: replace(year, used_minutes=0, minutes_by_ticket={}, warned_percents=[])
         for day, year in subscription.quota_years.items()
     }
-    return encode_state(replace(subscription, evaluated_at=now, quota_years=years, worked_tickets={}))
+    return encode_state(replace(subscription, evaluated_at=0, quota_years=years, worked_tickets={}))
 
 
-def pack_checkpoint(state: CreditState, events: list[tuple[int, bytes]]) -> Checkpoint:
-    """Returns the checkpoint with this state, and the events after it by the offsets of their entries."""
-    packed_events = zlib.compress(msgspec.msgpack.encode(events))
-    return Checkpoint(
-        state.common, _pack(state.subscriptions), _pack(state.timelines), packed_events, _pack(state.tickets)
-    )
+def decode_subscription(data: bytes, now: int) -> SubscriptionHistory:
+    """Returns a subscription of a state whose last entry was recorded at `now` (ms)."""
+    # `evaluated_at` depends on which updates without effect were skipped, and so on restarts and releases.
+    # All that was due by `now` has happened, so `now` leads to the same events.
+    return replace(_subscription.decode(data), evaluated_at=now)
 
 
-def unpack_state(checkpoint: Checkpoint) -> CreditState:
-    """Returns the whole state in a checkpoint."""
-    parts = checkpoint.subscriptions, checkpoint.timelines, checkpoint.tickets
-    return CreditState(checkpoint.common, *map(_unpack, parts))
+def decode_timeline(data: bytes, target: str, interval: SavedInterval) -> Timeline:
+    """Returns the timeline of a target in the state at the beginning of `interval`."""
+    timeline = _timeline.decode(data)
+    for through in look_up(interval.observed, (target,)).values():
+        timeline.through = msgspec.msgpack.decode(through, type=int)
+    return timeline
 
 
-def unpack_events(checkpoint: Checkpoint) -> dict[int, list[bytes]]:
+def name_values(state: CreditState) -> dict[str, bytes]:
+    """Returns the values of `state` that are kept as deltas: all but `observed`."""
+    parts = {SUBSCRIPTION: state.subscriptions, TIMELINE: state.timelines, TICKETS: state.tickets}
+    values = {kind + name: value for kind, part in parts.items() for name, value in part.items()}
+    return {COMMON: state.common} | values
+
+
+def pack_interval(state: CreditState, events: list[tuple[int, bytes]]) -> SavedInterval:
+    """Packs the interval that begins with `state`, and has these events by the offsets of their entries."""
+    return SavedInterval(pack_index(state.observed), zlib.compress(msgspec.msgpack.encode(events)))
+
+
+def unpack_observed(interval: SavedInterval) -> dict[str, int]:
+    """Returns `CreditState.observed`."""
+    packed = unpack_shards(interval.observed)
+    return {name: msgspec.msgpack.decode(data, type=int) for name, data in packed.items()}
+
+
+def unpack_events(checkpoint: SavedInterval) -> dict[int, list[bytes]]:
     """Returns the events after a checkpoint, by the offset of the entry that caused them."""
     events: dict[int, list[bytes]] = {}
     data = zlib.decompress(checkpoint.events)
@@ -142,52 +167,57 @@ def index_credit(index: CreditOffsets, record: Record) -> None:
 
 
 def pack_index(index: Mapping[str, Any]) -> Shards:
-    """Packs `TargetEvents` or `CreditOffsets`."""
-    return _pack({name: msgspec.msgpack.encode(value) for name, value in index.items()})
+    """Packs `TargetEvents`, `CreditOffsets` or other values by name."""
+    return pack_shards({name: msgspec.msgpack.encode(value) for name, value in index.items()})
 
 
 def unpack_target_events(shards: Shards, targets: Iterable[str] | None = None) -> TargetEvents:
     """Returns the events of `targets`, or those of all."""
-    packed = _unpack(shards) if targets is None else look_up(shards, targets)
+    packed = unpack_shards(shards) if targets is None else look_up(shards, targets)
     return {name: _target_events.decode(data) for name, data in packed.items()}
 
 
 def unpack_credit_offsets(shards: Shards, credits: Iterable[str] | None = None) -> CreditOffsets:
     """Returns the offsets of `credits`, or those of all."""
-    packed = _unpack(shards) if credits is None else look_up(shards, credits)
+    packed = unpack_shards(shards) if credits is None else look_up(shards, credits)
     return {name: _offsets.decode(data) for name, data in packed.items()}
 
 
 def look_up(shards: Shards, names: Iterable[str]) -> dict[str, bytes]:
     """Returns the values of those `names` that have one."""
-    numbers = {name: _shard_of(name, len(shards)) for name in names}
+    numbers = {name: shard_of(name, len(shards)) for name in names}
     opened = {number: _shard.decode(zlib.decompress(shards[number])) for number in set(numbers.values())}
     return {name: opened[number][name] for name, number in numbers.items() if name in opened[number]}
 
 
-def _pack(values: Mapping[str, bytes]) -> Shards:
+def pack_shards(values: Mapping[str, bytes]) -> Shards:
+    """Divides and compresses encoded values."""
     shards: list[dict[str, bytes]] = [{} for _ in range(len(values) // _NAMES_A_SHARD + 1)]
     for name, value in values.items():
-        shards[_shard_of(name, len(shards))][name] = value
+        shards[shard_of(name, len(shards))][name] = value
     return [zlib.compress(msgspec.msgpack.encode(shard)) for shard in shards]
 
 
-def _unpack(shards: Shards) -> dict[str, bytes]:
+def unpack_shards(shards: Shards) -> dict[str, bytes]:
+    """Returns all values."""
     # A name in a wrong shard does not count: a check must see exactly what `look_up` finds.
     return {
         name: value
         for number, shard in enumerate(shards)
         for name, value in _shard.decode(zlib.decompress(shard)).items()
-        if _shard_of(name, len(shards)) == number
+        if shard_of(name, len(shards)) == number
     }
 
 
-def _shard_of(name: str, shards: int) -> int:
+def shard_of(name: str, shards: int) -> int:
+    """Returns which of so many `shards` has a name."""
     if not shards:
         raise ValueError("it has no shards")
     return zlib.crc32(name.encode()) % shards
 
 
+_subscription = state_decoder(SubscriptionHistory)
+_timeline = state_decoder(Timeline)
 _shard = msgspec.msgpack.Decoder(dict[str, bytes])
 _target_events = msgspec.msgpack.Decoder(list[tuple[int, str | None, bytes]])
 _offsets = msgspec.msgpack.Decoder(list[int])

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 import structlog
 
 from services.sla.checkpoints import store as stores
+from services.sla.checkpoints.commit import replace_catalog
 from services.sla.checkpoints.memory import spare_bytes
 from services.sla.checkpoints.store import CheckpointReader, CheckpointUnusable, open_store
 from services.sla.checkpoints.writer import update_checkpoints
@@ -35,7 +36,7 @@ log = structlog.get_logger()
 
 _LOOK_EVERY_S = 5.0
 _FIRST_RETRY_S, _LONGEST_RETRY_S = 300.0, 6 * 3_600.0
-"""The pause doubles with each failure: a writer that is killed leaves pieces behind, each time."""
+"""The pause doubles with each failure: a killed writer leaves pieces behind, until another succeeds."""
 _NICE = 10
 _LEAST_BYTES = 128 * 2**20
 """With less memory to spare, the writer is not started."""
@@ -81,12 +82,14 @@ def _keep_current(reader: CheckpointReader, partition: int) -> bool:
         reader.check_catalog(partition, catalog)
     except CheckpointUnusable:
         return False
+    if not catalog.swept:
+        return False
     behind = reader.end(JOURNAL, partition) - catalog.journal.offset
     if catalog.credits_end != reader.end(CREDITS, partition) or behind > _INTERVALS_BEHIND * stores.INTERVAL:
         return False
     if reader.end(SLA_STATE, partition) - offset > _RECORDS_BEHIND:
         with open_store(reader.settings, partition) as store:
-            store.save_catalog(catalog)
+            return replace_catalog(reader, store, partition, catalog, catalog)
     return True
 
 

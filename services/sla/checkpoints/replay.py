@@ -9,8 +9,9 @@ That does not show that the state in the checkpoint is right: `check.py` does, i
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import groupby
 
 from msgspec.structs import replace
@@ -24,15 +25,27 @@ from services.sla.audit.credit_revisions import (
     revisions_in,
     target_event,
 )
-from services.sla.checkpoints.contents import Checkpoint, Shards, look_up, unpack_events, unpack_target_events
-from services.sla.checkpoints.saved_facts import load_facts
+from services.sla.checkpoints.contents import (
+    COMMON,
+    SUBSCRIPTION,
+    TICKETS,
+    TIMELINE,
+    SavedInterval,
+    Shards,
+    decode_subscription,
+    decode_timeline,
+    unpack_events,
+    unpack_target_events,
+)
+from services.sla.checkpoints.deltas import PastValues
+from services.sla.checkpoints.saved_facts import load_account_facts
+from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
 from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.history import History, extend_digest
 from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
-from services.sla.projections.timeline import Timeline
+from services.sla.projections.subscriptions import all_targets
 from shared import events
 from shared.events import DecodedEntry, JournalPosition
 from shared.events.codec import (
@@ -50,8 +63,6 @@ from shared.time import Instant
 from shared.topics import CREDITS, JOURNAL
 
 _history = state_decoder(History)
-_subscription = state_decoder(SubscriptionHistory)
-_timeline = state_decoder(Timeline)
 _tickets = state_decoder(dict[str, TicketHistory])
 _ONLY_TIME = events.TargetsObserved((), Instant(0))
 """It changes nothing. A `ClockAdvanced` could end the wait for an import."""
@@ -104,30 +115,35 @@ def _replay_revisions(
         raise CheckpointUnusable("a revision is missing, or was published in two forms")
     causes: dict[int, RevisionCause] = {}
     starts, entries, history = [], 0, History()
+    deltas, past = SegmentReader(reader, partition, catalog.deltas), PastValues()
+
+    def look_up(position: int, kind: str, names: Iterable[str]) -> dict[str, bytes]:
+        values = past.at(position, deltas.look_up(kind + name for name in names))
+        return {name.removeprefix(kind): value for name, value in values.items()}
+
     for listed, group in groupby(revisions, key=lambda one: _checkpoint_before(catalog, one)):
         published = list(group)
         offsets = {one.credit.journal.offset for one in published}
-        checkpoint = reader.load(partition, listed.stored, Checkpoint)
+        interval = reader.load(partition, listed.stored, SavedInterval)
         records = list(reader.read(JOURNAL, partition, max(listed.position, 0), max(offsets) + 1))
         for previous, record in zip([*records[:1], *records], records, strict=False):
             if record.offset in offsets:
                 causes[record.offset] = decode_cause(previous, record)
         records = [record for record in records if record.offset > listed.position]
         with decoding():
-            history = _history.decode(checkpoint.common)
+            history = _history.decode(look_up(listed.position, "", (COMMON,))[COMMON])
             if (history.partition, history.position) != (partition, listed.position):
                 raise CheckpointUnusable(f"the checkpoint at offset {listed.position} is of another place")
-            _check_digests(history, unpack_events(checkpoint), records, published)
-            _check_calculation(history, checkpoint, records, published)
+            _check_digests(history, unpack_events(interval), records, published)
+            _check_calculation(history, interval, partial(look_up, listed.position), records, published)
         starts.append(listed.position + 1)
         entries += len(records)
     last = revisions[-1].credit
     targets = all_targets(history.subscriptions[last.subscription])
     target_events = _load_target_events(reader, catalog, last.journal, targets)
     data = [one.data for one in revisions]
-    return ReplayedCredit(
-        history, entries, target_events, causes, data, tuple(starts), load_facts(reader, partition, catalog)
-    )
+    facts = load_account_facts(reader, partition, catalog, last.account)
+    return ReplayedCredit(history, entries, target_events, causes, data, tuple(starts), facts)
 
 
 def _checkpoint_before(catalog: Catalog, revision: CreditRevision) -> Listed:
@@ -161,19 +177,23 @@ def _check_digests(
 
 
 def _check_calculation(
-    history: History, checkpoint: Checkpoint, records: Sequence[Record], published: Sequence[CreditRevision]
+    history: History,
+    interval: SavedInterval,
+    look_up: Callable[[str, Iterable[str]], dict[str, bytes]],
+    records: Sequence[Record],
+    published: Sequence[CreditRevision],
 ) -> None:
     """Adds the credit's subscription, its targets and its tickets to `history`, and applies `records` to
     them alone: nothing else has a bearing on a credit."""
     credit, position = published[-1].credit, history.position
     entries = [_decode(record) for record in records]
     targets = _named_targets(entries, credit.subscription)
-    for name, data in look_up(checkpoint.subscriptions, (credit.subscription,)).items():
-        history.subscriptions[name] = _subscription.decode(data)
+    for name, data in look_up(SUBSCRIPTION, (credit.subscription,)).items():
+        history.subscriptions[name] = decode_subscription(data, history.recorded_at)
         targets |= all_targets(history.subscriptions[name])
-    for name, data in look_up(checkpoint.timelines, targets).items():
-        history.targets[name] = _timeline.decode(data)
-    for data in look_up(checkpoint.tickets, (credit.subscription,)).values():
+    for name, data in look_up(TIMELINE, targets).items():
+        history.targets[name] = decode_timeline(data, name, interval)
+    for data in look_up(TICKETS, (credit.subscription,)).values():
         for name, ticket in _tickets.decode(data).items():
             history.tickets[name] = ticket
     projection = SlaProjection(history)

@@ -6,6 +6,7 @@ import zlib
 from contextlib import suppress
 
 from services.sla.audit.late_facts.facts import Facts
+from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, decoding
 from services.sla.fetching.range_reader import open_range_reader
 from shared.events.codec import state_decoder
@@ -17,6 +18,24 @@ _facts = state_decoder(Facts)
 
 def load_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
     """The facts as far as a checked catalog reaches. Raises CheckpointUnusable."""
+    facts = load_unfiled_facts(reader, partition, catalog)
+    facts.filed.update(SegmentReader(reader, partition, catalog.filed_facts).load_all())
+    return facts
+
+
+def load_account_facts(reader: CheckpointReader, partition: int, catalog: Catalog, account: str) -> Facts:
+    """Like `load_facts`, but only those of the terms, of one account, and of the targets that it names."""
+    facts = load_unfiled_facts(reader, partition, catalog)
+    filed = SegmentReader(reader, partition, catalog.filed_facts)
+    facts.filed.update(filed.look_up(("/", f"account/{account}")))
+    with decoding():
+        named = (getattr(fact.event, "targets", None) or () for fact in facts.of_account(account))
+        facts.filed.update(filed.look_up(f"target/{name}" for names in named for name in names))
+    return facts
+
+
+def load_unfiled_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
+    """Like `load_facts`, but with nothing filed: enough to add the following records."""
     if catalog.facts is None:
         raise CheckpointUnusable("the catalog of checkpoints is damaged")
     data = reader.load(partition, catalog.facts, bytes)

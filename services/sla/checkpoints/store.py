@@ -26,6 +26,7 @@ from services.sla.projections.history import STATE_VERSION
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.state_store import PIECE_BYTES, SOURCE, Piece
 from shared.decoding import decoded_in_threads
+from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
@@ -33,12 +34,16 @@ from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 
 T = TypeVar("T")
 
-VERSION = (3, STATE_VERSION, RULES_VERSION)
+VERSION = (4, STATE_VERSION, RULES_VERSION)
 """Of the checkpoints' own form, of the state in them, and of the rules that led to it."""
 CATALOG_KEY = b"checkpoints"
+PIECE_PREFIX = "checkpoint/"
+"""How the keys of all pieces begin, in every version."""
 INTERVAL = 1_000
 """After how many entries and events a new checkpoint begins. A journal partition with fewer entries has no
 checkpoints."""
+_ONLY_AT = "only-at"
+"""The header of a catalog that counts only if its record has this offset: Kafka has no conditional write."""
 _DIGEST_BYTES = sha256().digest_size
 _ACKNOWLEDGED_WITHIN_S = 120
 
@@ -52,6 +57,18 @@ class Stored(Struct, frozen=True, array_like=True):
 
     key: str
     pieces: tuple[Piece, ...]
+
+    @property
+    def keys(self) -> list[bytes]:
+        """The keys of its pieces."""
+        return [f"{self.key}/{number}".encode() for number in range(len(self.pieces))]
+
+
+class Segment(Struct, frozen=True, array_like=True):
+    """A part of some lists by name, whose items have `size` bytes: see `segments.py`."""
+
+    size: int
+    shards: tuple[Stored, ...]
 
 
 class Listed(Struct, frozen=True, array_like=True):
@@ -71,7 +88,10 @@ class Reach(Struct, frozen=True, array_like=True):
 
 @decoded_in_threads
 class Catalog(Struct, frozen=True, array_like=True):
-    """All that is kept for a journal partition, and for the partition of sla.credits with the same number."""
+    """All that is kept for a journal partition, and for the partition of sla.credits with the same number.
+
+    Fields are only ever added at the end, so that an earlier release can read the version.
+    """
 
     version: tuple[int, int, int]
     journal: Reach
@@ -84,14 +104,29 @@ class Catalog(Struct, frozen=True, array_like=True):
     credits: tuple[Reach, Stored] | None
     """The index of sla.credits; None if that is empty or may not be read."""
     facts: Stored | None = None
-    """The `Facts` up to `journal`; None in the first form of checkpoints."""
+    """The `Facts` up to `journal`, without `filed_facts`; None in the first form of checkpoints."""
+    filed_facts: tuple[Segment, ...] = ()
+    deltas: tuple[Segment, ...] = ()
+    """They lead to the state of each checkpoint, and last to that of `history`."""
+    state_sha256: bytes = b""
+    """Of that last state: deltas from any other would not fit."""
+    swept: int = 0
+    """Every piece before this offset is listed or deleted."""
 
     @property
     def stored(self) -> set[Stored]:
         """Everything that it lists."""
         index = () if self.credits is None else (self.credits[1],)
         facts = () if self.facts is None else (self.facts,)
-        return {self.target_events, self.history, *index, *facts, *(one.stored for one in self.checkpoints)}
+        shards = (shard for segment in (*self.filed_facts, *self.deltas) for shard in segment.shards)
+        intervals = (one.stored for one in self.checkpoints)
+        return {self.target_events, self.history, *index, *facts, *shards, *intervals}
+
+
+def encode_catalog(catalog: Catalog) -> bytes:
+    """Returns the value of its record."""
+    data = msgspec.msgpack.encode(catalog)
+    return sha256(data).digest() + data
 
 
 @contextmanager
@@ -109,6 +144,7 @@ class CheckpointReader:
     def __init__(self, reader: RangeReader) -> None:
         self.settings = reader.settings
         self.read = reader.read
+        self._reader = reader
         # The journal is asked last: then it has the cause of everything on the others.
         self.ends = reader.ends(SLA_STATE, CREDITS) | reader.ends(JOURNAL)
         self._starts = reader.starts(SLA_STATE, self.ends[SLA_STATE])
@@ -117,15 +153,21 @@ class CheckpointReader:
         """The offset at which a partition ends; 0 if it does not exist."""
         return self.ends[topic].get(partition, 0)
 
+    def present_end(self, topic: Topic, partition: int) -> int:
+        """The offset at which a partition ends by now."""
+        return self._reader.ends(topic)[topic].get(partition, 0)
+
+    def state_start(self, partition: int) -> int:
+        """The first offset that the broker has in a partition of sla.projection.state."""
+        return self._starts.get(partition, 0)
+
     def find_catalog(self, partition: int) -> tuple[int, Catalog] | None:
         """Returns the last catalog of a partition with its offset, or None if there is none. Raises
         CheckpointUnusable if it is damaged."""
-        first, end, span = self._starts.get(partition, 0), self.end(SLA_STATE, partition), 1
+        first, end, span = self.state_start(partition), self.end(SLA_STATE, partition), 1
         while end > first and self.end(JOURNAL, partition) >= INTERVAL:
             start = max(end - span, first)
-            if found := [
-                one for one in self.read(SLA_STATE, partition, start, end) if one.key == CATALOG_KEY
-            ]:
+            if found := list(filter(_is_catalog, self.read(SLA_STATE, partition, start, end))):
                 value = found[-1].value or b""
                 if sha256(value[_DIGEST_BYTES:]).digest() != value[:_DIGEST_BYTES]:
                     raise CheckpointUnusable("the catalog of checkpoints is damaged")
@@ -153,7 +195,7 @@ class CheckpointReader:
     def load(self, partition: int, stored: Stored, kind: type[T]) -> T:
         """Returns what was stored. Raises CheckpointUnusable."""
         offsets = [piece.offset for piece in stored.pieces]
-        start = max(min(offsets, default=0), self._starts.get(partition, 0))
+        start = max(min(offsets, default=0), self.state_start(partition))
         end = min(max(offsets, default=-1) + 1, self.end(SLA_STATE, partition))
         values = {record.offset: record.value for record in self.read(SLA_STATE, partition, start, end)}
         pieces = [values.get(offset) or b"" for offset in offsets]
@@ -175,6 +217,10 @@ class CheckpointReader:
         return None, {}
 
 
+def _is_catalog(record: Record) -> bool:
+    return record.key == CATALOG_KEY and record.headers.get(_ONLY_AT) in (None, str(record.offset))
+
+
 class CheckpointStore:
     """Writes to one partition. Each method returns once the broker has acknowledged, or raises KafkaError."""
 
@@ -187,7 +233,7 @@ class CheckpointStore:
 
     def save(self, value: Any) -> Stored:
         """Writes `value` in pieces. It counts once a catalog lists it."""
-        key, data = f"checkpoint/{uuid4().hex[:16]}", msgspec.msgpack.encode(value)
+        key, data = PIECE_PREFIX + uuid4().hex[:16], msgspec.msgpack.encode(value)
         pieces = [data[start : start + PIECE_BYTES] for start in range(0, len(data), PIECE_BYTES)]
         stored = Stored(
             key,
@@ -199,21 +245,26 @@ class CheckpointStore:
         self.unlisted.add(stored)
         return stored
 
-    def save_catalog(self, catalog: Catalog) -> None:
-        """Makes `catalog` the one that counts."""
-        data = msgspec.msgpack.encode(catalog)
+    def save_catalog(self, catalog: Catalog, only_at: int | None = None) -> bool:
+        """Makes `catalog` the one that counts; with `only_at`, only if the partition ends at that offset.
+        Returns False if it may not count."""
         self.unlisted.clear()  # first: a catalog that is not acknowledged may be written all the same
-        self._send(CATALOG_KEY, sha256(data).digest() + data)
+        return only_at in (self._send(CATALOG_KEY, encode_catalog(catalog), only_at), None)
 
     def delete(self, unlisted: Iterable[Stored]) -> None:
         """Lets Kafka drop what no catalog lists any more."""
-        for stored in unlisted:
-            for number in range(len(stored.pieces)):
-                self._send(f"{stored.key}/{number}".encode(), None)
+        self.delete_keys(key for stored in unlisted for key in stored.keys)
 
-    def _send(self, key: bytes, data: bytes | None) -> int:
+    def delete_keys(self, keys: Iterable[bytes]) -> None:
+        """Lets Kafka drop the pieces with these keys."""
+        for key in keys:
+            self._send(key, None)
+
+    def _send(self, key: bytes, data: bytes | None, only_at: int | None = None) -> int:
         now_ms = time.time_ns() // 1_000_000
         headers = event_headers(data or key, type_name="SavedState", source=SOURCE, time_ms=now_ms)
+        if only_at is not None:
+            headers[_ONLY_AT] = str(only_at)
         pairs = [(name, text.encode()) for name, text in headers.items()]
         sent = self._producer.send(self._topic, data, key, pairs, self._partition)
         return int(sent.get(_ACKNOWLEDGED_WITHIN_S).offset)

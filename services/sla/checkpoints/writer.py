@@ -4,29 +4,35 @@ It goes on where it stopped last, or begins at the first entry: after an upgrade
 cannot use what it finds. It never takes the state from the service's snapshots.
 
 The journal is divided into intervals of `INTERVAL` entries and events. Only an interval with a credit gets a
-checkpoint, at its beginning.
+checkpoint, at its beginning. Its state is stored as deltas from the one before.
 """
 
 from __future__ import annotations
 
 import zlib
+from contextlib import nullcontext, suppress
 from hashlib import sha256
 
+import msgspec
 import structlog
 
 from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints import store as stores
+from services.sla.checkpoints.commit import commit_round
 from services.sla.checkpoints.contents import (
     Shards,
     TargetEvents,
     credit_state,
     index_credit,
     index_target_event,
-    pack_checkpoint,
+    name_values,
     pack_index,
+    pack_interval,
     unpack_target_events,
 )
-from services.sla.checkpoints.saved_facts import load_facts
+from services.sla.checkpoints.deltas import find_deltas
+from services.sla.checkpoints.saved_facts import load_unfiled_facts
+from services.sla.checkpoints.segments import Lists, extend_segments
 from services.sla.checkpoints.store import (
     Catalog,
     CheckpointReader,
@@ -58,22 +64,41 @@ _history = state_decoder(History)
 def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = False) -> None:
     """Writes what is missing up to the present end of a journal partition; with `rewrite`, replaces all that
     is there. Raises JournalCorrupted, OperatorError and KafkaError."""
-    caught_up = False
-    while not caught_up:
+    while True:
         with open_range_reader(settings) as connection:
             reader = CheckpointReader(connection)
             if reader.end(JOURNAL, partition) < stores.INTERVAL:
                 return
-            with open_store(settings, partition) as store:
-                caught_up = _write_round(reader, store, partition, rewrite)
-        rewrite = False
+            try:
+                with open_store(settings, partition) as store:
+                    catalog = _write_round(reader, store, partition, rewrite)
+            except CheckpointUnusable as error:
+                log.warning(
+                    "checkpoints.unusable", partition=partition, reason=str(error), what="writing all again"
+                )
+                rewrite = True
+                continue
+        if catalog is None:
+            log.info("checkpoints.overtaken", partition=partition, what="writing this round again")
+            continue
+        position, rewrite = catalog.journal.offset, False
+        log.info(
+            "checkpoints.written", partition=partition, position=position, count=len(catalog.checkpoints)
+        )
+        if position + 1 == reader.end(JOURNAL, partition):
+            return
 
 
 class _Intervals:
     """A replay from the beginning of an interval on, which saves a checkpoint for each one with a credit."""
 
-    def __init__(self, store: CheckpointStore, history: History, listed: list[Listed]) -> None:
+    def __init__(
+        self, store: CheckpointStore, history: History, listed: list[Listed], values: dict[str, bytes]
+    ) -> None:
         self.listed = listed
+        self.values = values
+        """The state that all deltas so far lead to."""
+        self.deltas = Lists()
         self._store = store
         self._projection = SlaProjection(history)
         self._begin()
@@ -92,31 +117,36 @@ class _Intervals:
             if isinstance(event, CreditGranted):
                 self._needed = len(self._events)
         if record.offset - self.position + len(self._events) >= stores.INTERVAL:
-            self.save()
+            if self._needed:
+                self.save()
             self._begin()
 
     def save(self) -> None:
+        """Adds the deltas up to the beginning of the interval, and its checkpoint if it has a credit."""
+        state = credit_state(_history.decode(self.history))
+        before, self.values = self.values, name_values(state)
+        for name, delta in find_deltas(self.position, before, self.values):
+            self.deltas.setdefault(name, []).append(delta)
         if events := self._events[: self._needed]:
-            checkpoint = pack_checkpoint(credit_state(_history.decode(self.history)), events)
-            self.listed.append(Listed(self.position, events[-1][0], self._store.save(checkpoint)))
+            stored = self._store.save(pack_interval(state, events))
+            self.listed.append(Listed(self.position, events[-1][0], stored))
 
 
-def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool) -> bool:
-    """Returns whether the end of the journal was reached."""
-    old, usable = None, None
-    history, target_events, facts = History(partition=partition), TargetEvents(), Facts()
-    try:
+def _write_round(
+    reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool
+) -> Catalog | None:
+    """Returns the new catalog, or None if another writer was first. Raises CheckpointUnusable, but never with
+    `rewrite`."""
+    old = None
+    with suppress(CheckpointUnusable) if rewrite else nullcontext():
         if (found := reader.find_catalog(partition)) is not None:
             old = found[1]
-            if not rewrite:
-                history, target_events, facts = _resume(reader, partition, old)
-                usable = old
-    except CheckpointUnusable as error:
-        log.warning("checkpoints.unusable", partition=partition, reason=str(error), what="writing all again")
+    usable = None if rewrite else old
+    history, values, target_events, facts = _resume(reader, partition, usable)
     indexed = -1 if usable is None else usable.journal.offset
     # The last interval was not over. It is replayed again, and its checkpoint replaced.
     kept = [one for one in usable.checkpoints if one.position < history.position] if usable else []
-    intervals = _Intervals(store, history, kept)
+    intervals = _Intervals(store, history, kept, values)
     end = min(reader.end(JOURNAL, partition), indexed + 1 + _INTERVALS_A_ROUND * stores.INTERVAL)
     for record in reader.read(JOURNAL, partition, history.position + 1, end):
         intervals.apply(record)
@@ -126,6 +156,8 @@ def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: in
     intervals.save()
     (last,) = reader.read(JOURNAL, partition, end - 1, end)
     caught_up = end == reader.end(JOURNAL, partition)
+    filed = extend_segments(reader, store, partition, usable.filed_facts if usable else (), facts.filed)
+    facts.filed.clear()
     catalog = Catalog(
         stores.VERSION,
         _reach(last),
@@ -135,22 +167,31 @@ def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: in
         reader.end(CREDITS, partition) if caught_up else -1,
         _save_credit_offsets(reader, store, partition, usable) if caught_up else None,
         store.save(zlib.compress(encode_state(facts), 1)),
+        filed,
+        extend_segments(reader, store, partition, usable.deltas if usable else (), intervals.deltas),
+        _digest(intervals.values),
+        usable.swept if usable else 0,
     )
-    store.save_catalog(catalog)
-    store.delete(old.stored - catalog.stored if old else ())
-    log.info("checkpoints.written", partition=partition, position=end - 1, count=len(catalog.checkpoints))
-    return caught_up
+    return catalog if commit_round(reader, store, partition, old, catalog) else None
 
 
 def _resume(
-    reader: CheckpointReader, partition: int, catalog: Catalog
-) -> tuple[History, TargetEvents, Facts]:
+    reader: CheckpointReader, partition: int, catalog: Catalog | None
+) -> tuple[History, dict[str, bytes], TargetEvents, Facts]:
+    if catalog is None:
+        return History(partition=partition), {}, TargetEvents(), Facts()
     reader.check_catalog(partition, catalog)
-    history = reader.load(partition, catalog.history, bytes)
-    target_events = reader.load(partition, catalog.target_events, Shards)
-    facts = load_facts(reader, partition, catalog)
     with decoding():
-        return _history.decode(zlib.decompress(history)), unpack_target_events(target_events), facts
+        history = _history.decode(zlib.decompress(reader.load(partition, catalog.history, bytes)))
+        target_events = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
+    values = name_values(credit_state(history))
+    if _digest(values) != catalog.state_sha256:
+        raise CheckpointUnusable("the deltas of the checkpoints lead to another state")
+    return history, values, target_events, load_unfiled_facts(reader, partition, catalog)
+
+
+def _digest(values: dict[str, bytes]) -> bytes:
+    return sha256(msgspec.msgpack.encode(values)).digest()
 
 
 def _save_credit_offsets(

@@ -133,6 +133,11 @@ class Facts(Struct):
                 if event.through > observed_through(self._stated.get(target)):
                     self._stated[target] = fact
 
+    @property
+    def filed(self) -> dict[str, list[bytes]]:
+        """The encoded facts by "target/NAME", "account/NAME", or "/" for the terms: the part that grows."""
+        return self._filed
+
     def _add_probed(self, targets: tuple[str, ...], through: int) -> None:
         if through > self._probed_lists.get(targets, -NEVER):
             self._probed_lists[targets] = through

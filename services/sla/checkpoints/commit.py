@@ -1,0 +1,61 @@
+"""Replaces the catalog of checkpoints unless another writer was first, and deletes what is left over.
+
+A writer may list only its own pieces and those of the catalog that it began from, and its catalog counts only
+if no other was written since. So once a catalog counts, every earlier piece that it does not list can never
+be needed again, even if its writer is still running: that one has lost, and begins anew.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from services.sla.checkpoints.store import (
+    CATALOG_KEY,
+    PIECE_PREFIX,
+    Catalog,
+    CheckpointReader,
+    CheckpointStore,
+    encode_catalog,
+)
+from shared.topics import SLA_STATE
+
+
+def replace_catalog(
+    reader: CheckpointReader, store: CheckpointStore, partition: int, old: Catalog | None, new: Catalog
+) -> bool:
+    """Makes `new` count in place of `old`, which `reader` has found. Returns False if another writer's
+    catalog has come since."""
+    harmless = {encode_catalog(one) for one in (old, new) if one is not None}
+    start = reader.end(SLA_STATE, partition)
+    while True:
+        end = reader.present_end(SLA_STATE, partition)
+        records = reader.read(SLA_STATE, partition, start, end)
+        if any(one.key == CATALOG_KEY and one.value not in harmless for one in records):
+            return False
+        if start == end and store.save_catalog(new, only_at=end):
+            return True
+        start = end
+
+
+def commit_round(
+    reader: CheckpointReader, store: CheckpointStore, partition: int, old: Catalog | None, new: Catalog
+) -> bool:
+    """Does what `replace_catalog` does, and then deletes the pieces that `new` does not list.
+
+    `new.swept` is where the search for them begins. The catalog has 0 there until they are deleted, so that
+    the next writer searches the whole partition if this one is killed.
+    """
+    end, unswept = reader.present_end(SLA_STATE, partition), replace(new, swept=0)
+    if not replace_catalog(reader, store, partition, old, unswept):
+        return False
+    is_kept = dict.fromkeys(_keys_of(old) if old else (), True)
+    for record in reader.read(SLA_STATE, partition, max(new.swept, reader.state_start(partition)), end):
+        if record.key is not None and record.key.startswith(PIECE_PREFIX.encode()):
+            is_kept[record.key] = record.value is not None
+    store.delete_keys({key for key, kept in is_kept.items() if kept} - _keys_of(new))
+    replace_catalog(reader, store, partition, unswept, replace(new, swept=end))
+    return True
+
+
+def _keys_of(catalog: Catalog) -> set[bytes]:
+    return {key for stored in catalog.stored for key in stored.keys}

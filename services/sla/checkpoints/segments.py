@@ -1,0 +1,82 @@
+"""Lists by name that only grow, stored in segments: the deltas of the state, and the facts.
+
+Each round adds a segment, and merges it with the last ones while they are not much larger. So an item is
+stored once, is seldom written again, and there are only a few segments. A segment is divided into shards by
+name, and a reader fetches only the shards of the names that it needs.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable, Sequence
+from functools import cache
+from typing import TypeAlias
+
+import msgspec
+
+from services.sla.checkpoints.contents import shard_of
+from services.sla.checkpoints.store import CheckpointReader, CheckpointStore, Segment, Stored, decoding
+
+Lists: TypeAlias = dict[str, list[bytes]]
+
+_SHARD_BYTES = 512 * 1024
+"""Before compression."""
+_GROWTH = 4
+"""A segment is more than so many times as large as the next."""
+
+_shard = msgspec.msgpack.Decoder(Lists)
+
+
+class SegmentReader:
+    """Reads the lists in `segments`. Its methods raise CheckpointUnusable."""
+
+    def __init__(self, reader: CheckpointReader, partition: int, segments: Sequence[Segment]) -> None:
+        self._reader = reader
+        self._partition = partition
+        self._segments = segments
+        self._load_once = cache(self._load)
+
+    def look_up(self, names: Iterable[str]) -> Lists:
+        """Returns the lists of `names`, empty where there is none."""
+        lists: Lists = {name: [] for name in names}
+        with decoding():
+            for segment in self._segments:
+                for name, items in lists.items():
+                    shard = segment.shards[shard_of(name, len(segment.shards))]
+                    items += self._load_once(shard).get(name, ())
+        return lists
+
+    def load_all(self) -> Lists:
+        """Returns all lists."""
+        lists = Lists()
+        for segment in self._segments:
+            for number, shard in enumerate(segment.shards):
+                for name, items in self._load(shard).items():
+                    if shard_of(name, len(segment.shards)) == number:  # or `look_up` would not find it
+                        lists.setdefault(name, []).extend(items)
+        return lists
+
+    def _load(self, shard: Stored) -> Lists:
+        data = self._reader.load(self._partition, shard, bytes)
+        with decoding():
+            return _shard.decode(zlib.decompress(data))
+
+
+def extend_segments(
+    reader: CheckpointReader, store: CheckpointStore, partition: int, segments: Sequence[Segment], new: Lists
+) -> tuple[Segment, ...]:
+    """Saves the `new` items behind those in `segments`, and returns the segments that have them all. Raises
+    CheckpointUnusable and KafkaError."""
+    if not new:
+        return tuple(segments)
+    kept, size = list(segments), sum(len(item) for items in new.values() for item in items)
+    while kept and kept[-1].size <= _GROWTH * size:
+        size += kept.pop().size
+    lists = SegmentReader(reader, partition, segments[len(kept) :]).load_all()
+    for name, items in new.items():
+        lists.setdefault(name, []).extend(items)
+    shards = [Lists() for _ in range(size // _SHARD_BYTES + 1)]
+    for name, items in lists.items():
+        shards[shard_of(name, len(shards))][name] = items
+    saved = tuple(store.save(zlib.compress(msgspec.msgpack.encode(shard))) for shard in shards)
+    return (*kept, Segment(size, saved))
