@@ -43,7 +43,7 @@ def _arguments() -> argparse.ArgumentParser:
     add("--subscriptions", type=int, default=20_000, help="of the same parts")
     add("--customers", type=int, default=10_000, help="of the parts about one server and about billing")
     add("--invoices", type=int, default=10_000, help="of the invoice-day part")
-    add("--years", type=int, default=4, help="history of the replay part, and up to 3 of the explain part")
+    add("--years", type=int, default=4, help="history of the replay part")
     add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
     add("--changes", type=int, default=1_000_000, help="of the status page, over which its memory is watched")
     add("--updates", type=int, default=300, help="of the running status page that are timed")

@@ -1,4 +1,5 @@
-"""How long `garant explain` takes: `python -m bench.explain [YEARS [SUBSCRIPTIONS [THEIR_YEARS]]]`.
+"""How long `garant explain` takes: `python -m bench.explain [YEARS [SUBSCRIPTIONS [THEIR_YEARS]]]`, and how
+its checkpoints grow: `python -m bench.explain growth`.
 
 The history of `bench.year` is written to one journal partition, the hardest case, with the credits that it
 causes. Every year, a correction adds a revision to the first outage credit. The SLA service's own writer
@@ -6,6 +7,9 @@ follows in a second process, and has ended before anything is timed. After the f
 the whole command is timed for the first credit, the latest, and the one with the most revisions; after the
 first year also once with --full-replay. Then the same is done for a year of subscriptions on one server.
 Kafka has no probe results for these dates, as for any credit older than 35 days.
+
+Growth is measured over ten years of smaller installations of both kinds, with today's code and with the
+baseline's. After the first year, a writer is stopped before it saves its catalog.
 """
 
 from __future__ import annotations
@@ -18,20 +22,23 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, Future, ProcessPoolExecutor
+from contextlib import suppress
 from datetime import date
 from itertools import groupby, islice
 from multiprocessing import get_context
 from typing import Any
+from unittest.mock import patch
 
 import msgspec
 from faststream.kafka import KafkaBroker
 
+from bench.baseline import NO_BASELINE, call_in_baseline
 from bench.row import Row
 from bench.workload import GARANT
 from bench.year import FIRST_YEAR, Recorded, Vendor
-from services.sla.checkpoints.store import CheckpointReader
+from services.sla.checkpoints.store import CATALOG_KEY, CheckpointReader, CheckpointStore
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History
@@ -51,8 +58,20 @@ from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 
 GOAL_S = 2.0
-YEARS = 3
-"""Each is replayed twice before anything is timed: to publish its credits, and by the writer."""
+GROWTH_YEARS = 10
+_MAX_GROWTH = 1.25
+"""What the last year may add to the checkpoints, beside the first."""
+_SMALL_VENDOR = {
+    "TARGETS": 100,
+    "SUBSCRIPTIONS": 80,
+    "WITH_ONE_TARGET": 70,
+    "OUTAGES": 600,
+    "TICKETS": 1_000,
+    "TARGET_PARTITIONS": 1,
+}
+"""In place of the constants of `bench.year`."""
+_SMALL_SERVER = 200
+"""Subscriptions."""
 _TURNS = 3
 _ENTRIES_AT_ONCE = 5_000
 
@@ -121,6 +140,12 @@ def _write_checkpoints(settings: KafkaSettings) -> float:
     return time.process_time() - began
 
 
+def _kill_writer(settings: KafkaSettings) -> None:
+    """Leaves the pieces of a round behind, as a signal would."""
+    with patch.object(CheckpointStore, "save_catalog", side_effect=SystemExit), suppress(SystemExit):
+        update_checkpoints(settings, 0, rewrite=True)
+
+
 def one_server(subscriptions: int, years: int) -> Iterator[Recorded]:
     """So many subscriptions on a server that is down for 70 minutes a week, which earns a credit a month."""
     start = calendar.day_start(date(FIRST_YEAR, 1, 1), BUILT_IN.zone)
@@ -145,30 +170,63 @@ def one_server(subscriptions: int, years: int) -> Iterator[Recorded]:
 
 
 def measure(
-    settings: KafkaSettings, years: int = YEARS, subscriptions: int = 10_000, server_years: int = 1
+    settings: KafkaSettings, years: int = 1, subscriptions: int = 10_000, server_years: int = 1
 ) -> Iterator[dict[str, Any]]:
     """Yields a line after the first year, after the last, and for the subscriptions on one server. Its topics
     begin with the prefix of `settings`."""
     with ProcessPoolExecutor(1, get_context("spawn")) as writer:
         installation = Installation(_alone(settings, "year-"), writer)
-        by_year = groupby(
-            Vendor().history(years), key=lambda one: calendar.local_date(one.at, BUILT_IN.zone).year
-        )
-        for number, (_, history) in enumerate(by_year, 1):
+        for number, history in _by_year(Vendor().history(years)):
             installation.record(history)
             if number in (1, years):
-                yield _measure(installation, "1,000 targets", number)
+                yield _measure(installation, "1,000 targets", number, full_replay=number == 1)
         if subscriptions:
             installation = Installation(_alone(settings, "server-"), writer)
             installation.record(one_server(subscriptions, server_years))
-            yield _measure(installation, f"{subscriptions:,} subscriptions on one server", server_years)
+            what = f"{subscriptions:,} subscriptions on one server"
+            yield _measure(installation, what, server_years, full_replay=server_years == 1)
+
+
+def measure_growth(settings: KafkaSettings) -> Iterator[dict[str, Any]]:
+    """Yields a line for the small vendor, and one for the subscriptions on one server."""
+    for kind in ("vendor", "server"):
+        new = follow_years(settings.bootstrap, f"{settings.prefix}new-{kind}-", kind)
+        old = call_in_baseline(follow_years, settings.bootstrap, f"{settings.prefix}old-{kind}-", kind)
+        yield {"part": "checkpoint growth", "new": new, "old": old}
+
+
+def follow_years(bootstrap: str, prefix: str, kind: str) -> dict[str, Any]:
+    """Returns the line after the last year, with the bytes that the first year and the last have added."""
+    settings, stored = KafkaSettings(bootstrap=bootstrap, prefix=prefix), []
+    with (
+        ProcessPoolExecutor(1, get_context("spawn")) as writer,
+        patch.multiple("bench.year", **_SMALL_VENDOR),
+    ):
+        installation = Installation(settings, writer)
+        what, history = f"{_SMALL_VENDOR['TARGETS']} targets", Vendor().history(GROWTH_YEARS)
+        if kind == "server":
+            what = f"{_SMALL_SERVER} subscriptions on one server"
+            history = one_server(_SMALL_SERVER, GROWTH_YEARS)
+        for number, its_history in _by_year(history):
+            installation.record(its_history)
+            if number in (1, GROWTH_YEARS - 1, GROWTH_YEARS):
+                installation.finish_checkpoints()
+                stored.append(_stored_bytes(settings)[0])
+            if number == 1:
+                _kill_writer(settings)
+        line = _measure(installation, what, GROWTH_YEARS, full_replay=False)
+    return line | {"first_year_bytes": stored[0], "last_year_bytes": stored[2] - stored[1]}
+
+
+def _by_year(history: Iterable[Recorded]) -> Iterator[tuple[int, Iterator[Recorded]]]:
+    return groupby(history, key=lambda one: calendar.local_date(one.at, BUILT_IN.zone).year - FIRST_YEAR + 1)
 
 
 def _alone(settings: KafkaSettings, name: str) -> KafkaSettings:
     return settings.model_copy(update={"prefix": settings.prefix + name})
 
 
-def _measure(installation: Installation, what: str, years: int) -> dict[str, Any]:
+def _measure(installation: Installation, what: str, years: int, full_replay: bool) -> dict[str, Any]:
     settings, credits = installation.settings, installation.credits
     writer_cpu_s = installation.finish_checkpoints()
     revised, revisions = Counter(one.credit for one in credits).most_common(1)[0]
@@ -176,6 +234,7 @@ def _measure(installation: Installation, what: str, years: int) -> dict[str, Any
     chosen = {"first": first, "latest": latest, "revised": revised}
     timed = {one: sorted(_explain(settings, one) for _ in range(_TURNS)) for one in set(chosen.values())}
     quick = {name: timed[one] for name, one in chosen.items()}
+    listed, left_over = _stored_bytes(settings)
     return {
         "part": "explain",
         "what": what,
@@ -184,9 +243,10 @@ def _measure(installation: Installation, what: str, years: int) -> dict[str, Any
         "revisions": revisions,
         "wall_s": {name: turns[_TURNS // 2][0] for name, turns in quick.items()},
         "cpu_s": {name: turns[_TURNS // 2][1] for name, turns in quick.items()},
-        "full_replay_s": _explain(settings, latest, "--full-replay")[0] if years == 1 else None,
+        "full_replay_s": _explain(settings, latest, "--full-replay")[0] if full_replay else None,
         "writer_cpu_s": round(writer_cpu_s, 1),
-        "stored_mb": round(_stored_bytes(settings) / 1e6, 1),
+        "stored_mb": round(listed / 1e6, 1),
+        "left_over_bytes": left_over,
     }
 
 
@@ -211,37 +271,75 @@ def _children_cpu_s() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def _stored_bytes(settings: KafkaSettings) -> int:
-    """The size of all that the catalog lists, which is what compaction leaves."""
+def _stored_bytes(settings: KafkaSettings) -> tuple[int, int]:
+    """What compaction leaves of the catalog with all that it lists, and of all other pieces."""
     with open_range_reader(settings) as connection:
         reader = CheckpointReader(connection)
         found = reader.find_catalog(0)
         assert found is not None
-        listed = {piece.offset for stored in found[1].stored for piece in stored.pieces}
-        records = reader.read(SLA_STATE, 0, min(listed), max(listed) + 1)
-        return sum(len(record.value or b"") for record in records if record.offset in listed)
+        records = reader.read(SLA_STATE, 0, 0, reader.end(SLA_STATE, 0))
+        sizes = {record.key: len(record.value or b"") for record in records}
+    keys = [f"{one.key}/{number}".encode() for one in found[1].stored for number in range(len(one.pieces))]
+    listed = sum(sizes[key] for key in (CATALOG_KEY, *keys))
+    return listed, sum(sizes.values()) - listed
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows for a line of `measure`; none for any other."""
-    if line.get("part") != "explain":
-        return []
-    took, years = line["wall_s"], "a year" if line["years"] == 1 else f"{line['years']} years"
+    """The rows for a line of `measure` or `measure_growth`; none for any other."""
+    if line.get("part") == "checkpoint growth":
+        return _growth_rows(line["new"], line["old"])
+    return [_time_row(line)] if line.get("part") == "explain" else []
+
+
+def _growth_rows(new: dict[str, Any], old: dict[str, Any] | None) -> list[Row]:
+    def beside_baseline(describe: Callable[[dict[str, Any]], str]) -> str:
+        return f"{describe(new)}; baseline: {describe(old) if old else NO_BASELINE}"
+
+    def growth(line: dict[str, Any]) -> str:
+        first, last = line["first_year_bytes"] / 1e3, line["last_year_bytes"] / 1e3
+        return f"{last / first:.2f} ({last:,.0f} kB and {first:,.0f} kB), {line['stored_mb']:g} MB in all"
+
+    timed = _time_row(new)
+    return [
+        Row(
+            f"Checkpoints of {new['what']}: what year {new['years']} adds, compared with the first year",
+            f"about 1 (<= {_MAX_GROWTH})",
+            beside_baseline(growth),
+            new["last_year_bytes"] <= _MAX_GROWTH * new["first_year_bytes"],
+        ),
+        Row(
+            "What is left of a writer that was killed after the first of those years",
+            "nothing",
+            beside_baseline(lambda line: f"{line['left_over_bytes']:,} bytes"),
+            new["left_over_bytes"] == 0,
+        ),
+        timed._replace(reached=beside_baseline(_describe_times)),
+    ]
+
+
+def _time_row(line: dict[str, Any]) -> Row:
+    years = "a year" if line["years"] == 1 else f"{line['years']} years"
+    what = f"`garant explain` after {years} of {line['what']}"
+    reached = f"{_describe_times(line)}; {line['stored_mb']:g} MB of checkpoints"
+    return Row(what, f"{GOAL_S:g} s", reached, max(line["wall_s"].values()) <= GOAL_S)
+
+
+def _describe_times(line: dict[str, Any]) -> str:
+    took = line["wall_s"]
     reached = f"{took['first']:.1f} s for the first credit, {took['latest']:.1f} s for the latest"
     if line["revisions"] > 1:
         reached += f", {took['revised']:.1f} s for one with {line['revisions']} revisions"
     if line["full_replay_s"] is not None:
         reached += f"; --full-replay {line['full_replay_s']:.0f} s"
-    reached += f"; {line['stored_mb']:g} MB of checkpoints"
-    what = f"`garant explain` after {years} of {line['what']}"
-    return [Row(what, f"{GOAL_S:g} s", reached, max(took.values()) <= GOAL_S)]
+    return reached
 
 
 def main() -> None:
     """Prints the lines, measured on the Kafka of GARANT_KAFKA_BOOTSTRAP, and deletes their topics."""
     settings = KafkaSettings(prefix=f"bench-explain-{os.getpid()}-")
     try:
-        for line in measure(settings, *map(int, sys.argv[1:])):
+        is_growth = sys.argv[1:] == ["growth"]
+        for line in measure_growth(settings) if is_growth else measure(settings, *map(int, sys.argv[1:])):
             print(msgspec.json.encode(line).decode(), flush=True)
     finally:
         with open_admin(settings) as admin:

@@ -132,7 +132,8 @@ def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield from explain.measure(settings, min(chosen.years, explain.YEARS), chosen.customers)
+    yield from explain.measure(settings, subscriptions=chosen.customers)
+    yield from explain.measure_growth(settings)
 
 
 def _figures(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -162,7 +163,7 @@ PARTS = {
     "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "replay": Part(_replay, (year.rows,), ("years",)),
-    "explain": Part(_explain, (explain.rows,), ("years", "customers")),
+    "explain": Part(_explain, (explain.rows,), ("customers",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
     "disk": Part(_disk, (disk.rows,)),
     "billing-rest": Part(_billing_rest, (billing_rest.rows,), ("customers",)),
