@@ -61,7 +61,7 @@ GOAL_S = 2.0
 GROWTH_YEARS = 10
 _MAX_GROWTH = 1.25
 """What the last year may add to the checkpoints, beside the first."""
-_SMALL_VENDOR = {
+_SMALL_VENDOR: dict[str, Any] = {
     "TARGETS": 100,
     "SUBSCRIPTIONS": 80,
     "WITH_ONE_TARGET": 70,

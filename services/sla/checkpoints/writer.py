@@ -64,6 +64,7 @@ _history = state_decoder(History)
 def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = False) -> None:
     """Writes what is missing up to the present end of a journal partition; with `rewrite`, replaces all that
     is there. Raises JournalCorrupted, OperatorError and KafkaError."""
+    from_beginning = rewrite
     while True:
         with open_range_reader(settings) as connection:
             reader = CheckpointReader(connection)
@@ -71,20 +72,19 @@ def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = 
                 return
             try:
                 with open_store(settings, partition) as store:
-                    catalog = _write_round(reader, store, partition, rewrite)
+                    catalog = _write_round(reader, store, partition, from_beginning)
             except CheckpointUnusable as error:
                 log.warning(
                     "checkpoints.unusable", partition=partition, reason=str(error), what="writing all again"
                 )
-                rewrite = True
+                from_beginning = True
                 continue
+        from_beginning = rewrite = rewrite and catalog is None
         if catalog is None:
             log.info("checkpoints.overtaken", partition=partition, what="writing this round again")
             continue
-        position, rewrite = catalog.journal.offset, False
-        log.info(
-            "checkpoints.written", partition=partition, position=position, count=len(catalog.checkpoints)
-        )
+        position, count = catalog.journal.offset, len(catalog.checkpoints)
+        log.info("checkpoints.written", partition=partition, position=position, count=count)
         if position + 1 == reader.end(JOURNAL, partition):
             return
 
