@@ -208,7 +208,7 @@ def follow_years(bootstrap: str, prefix: str, kind: str) -> dict[str, Any]:
             what = f"{_SMALL_SERVER} subscriptions on one server"
             history = one_server(_SMALL_SERVER, GROWTH_YEARS)
         for number, its_history in _by_year(history):
-            installation.record(its_history)
+            installation.record(filter(_is_kept, its_history))
             if number in (1, GROWTH_YEARS - 1, GROWTH_YEARS):
                 installation.finish_checkpoints()
                 stored.append(_stored_bytes(settings)[0])
@@ -216,6 +216,11 @@ def follow_years(bootstrap: str, prefix: str, kind: str) -> dict[str, Any]:
                 _kill_writer(settings)
         line = _measure(installation, what, GROWTH_YEARS, full_replay=False)
     return line | {"first_year_bytes": stored[0], "last_year_bytes": stored[2] - stored[1]}
+
+
+def _is_kept(recorded: Recorded) -> bool:
+    """Hourly observations would take most of the time. One in four hours is kept."""
+    return not isinstance(recorded.event, events.TargetsObserved) or recorded.event.through % (4 * HOUR) == 0
 
 
 def _by_year(history: Iterable[Recorded]) -> Iterator[tuple[int, Iterator[Recorded]]]:
@@ -253,6 +258,7 @@ def _measure(installation: Installation, what: str, years: int, full_replay: boo
 def _explain(settings: KafkaSettings, credit: str, *options: str) -> tuple[float, float]:
     """Returns the seconds that the command took, by the clock and of the processor."""
     environment = {"GARANT_KAFKA_BOOTSTRAP": settings.bootstrap, "GARANT_KAFKA_PREFIX": settings.prefix}
+    environment["PYTHONDONTWRITEBYTECODE"] = ""  # or the baseline would be compiled in every turn
     began, used = time.monotonic(), _children_cpu_s()
     text = subprocess.run(
         [GARANT, "explain", credit, *options],
