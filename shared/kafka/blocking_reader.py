@@ -205,7 +205,8 @@ def read_range(
     run(assign())
     empty_fetches = 0
     while reader.positions[place] < end:
-        batch = run(reader.fetch(timeout_ms=1_000))
+        # The broker sends whole batches, and to decode what lies behind a short range takes long.
+        batch = run(reader.fetch(timeout_ms=1_000, max_records=end - reader.positions[place]))
         empty_fetches = 0 if batch.next_offsets else empty_fetches + 1
         if empty_fetches > _GIVE_UP_AFTER_S:
             raise BrokerUnreachable(

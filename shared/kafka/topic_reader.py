@@ -77,6 +77,7 @@ class TopicReader:
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Reads these partitions from now on, each from the given offset, and no others."""
         self.consumer.assign(list(starts))
+        self._fetcher._records.clear()  # the client would drop those of other partitions too late
         for partition, start in starts.items():
             self.consumer.seek(partition, start)
         self.positions = dict(starts)

@@ -13,11 +13,12 @@ from services.sla.audit.credit_proof import explain_from_checkpoints
 from services.sla.checkpoints import keeper, store, writer
 from services.sla.checkpoints.store import CheckpointStore, Listed, Reach, Stored, open_store
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.fetching.range_reader import RangeReader
+from services.sla.fetching.range_reader import RangeReader, open_range_reader
 from shared.events import TargetsObserved
 from shared.kafka.blocking_reader import read_topic
+from shared.kafka.topic_reader import TopicReader
 from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
-from shared.topics import SLA_STATE
+from shared.topics import CREDITS, JOURNAL, SLA_STATE
 from tests.audit.example_journal import OUTAGE, changed, journal, started
 from tests.audit.test_checkpoints import RECORDS, catalog_of, kept_pieces, listed_keys, record, send
 
@@ -175,6 +176,21 @@ def test_a_round_does_not_read_what_an_earlier_one_has_searched(topics, monkeypa
     update_checkpoints(topics, 0)
     assert values
     assert SNAPSHOT not in values
+
+
+def test_records_behind_a_short_range_are_neither_decoded_nor_taken_for_the_next(topics, monkeypatch):
+    record(topics, RECORDS)
+    fetch, fetched = TopicReader.fetch, []
+
+    async def noting(*arguments, **options):
+        fetched.extend(batch := await fetch(*arguments, **options))
+        return batch
+
+    monkeypatch.setattr(TopicReader, "fetch", noting)
+    with open_range_reader(topics) as reader:
+        for topic, start in ((JOURNAL, 5), (CREDITS, 0), (JOURNAL, 2)):
+            assert [one.offset for one in reader.read(topic, 0, start, start + 2)] == [start, start + 1]
+    assert len(fetched) == 6
 
 
 def test_a_catalog_with_the_wrong_offset_does_not_count(behind):
