@@ -3,7 +3,9 @@ preview did not show."""
 
 from __future__ import annotations
 
+from collections import Counter
 from datetime import date
+from types import SimpleNamespace
 
 import pytest
 from aiokafka.errors import KafkaConnectionError
@@ -13,10 +15,12 @@ from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
+from services.sla.audit.outage_import.run import _knows_batches
+from services.sla.journal_entries import RULES as RULES_HEADER
 from shared.errors import OperatorError
 from shared.events import SubscriptionStarted, TargetStateChanged
-from shared.events.codec import decode_credit
-from shared.kafka.blocking_reader import partition_offsets
+from shared.events.codec import decode_credit, decode_event
+from shared.kafka.blocking_reader import Record, partition_offsets
 from shared.money import Amount, format_amount
 from shared.time import parse_instant
 from shared.topics import CREDITS, UPTIME_CHANGES
@@ -100,6 +104,8 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
         eventually(lambda: credits_by_name(topics) == promised)
         granted = [decode_credit(value) for value in values(topics, CREDITS)]
         assert sorted(one.credit for one in granted) == sorted(promised)
+        batches = [getattr(decode_event(value), "batch", None) for value in values(topics, UPTIME_CHANGES)]
+        assert [(batch.size, count) for batch, count in Counter(filter(None, batches)).items()] == [(6, 6)]
         held = {one.credit for one in granted if billing.book(one) == "held"}
         assert held == {one["credit"] for one in shown["credits"] if one["held"]}
 
@@ -137,6 +143,15 @@ def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_cor
     monkeypatch.setattr("services.sla.audit.present_history.restore_history", fail)
     with pytest.raises(OperatorError, match="cannot be read"):  # a correction goes on after this one
         preview_credits(topics, [subscription(1, "shop")])
+
+
+@pytest.mark.parametrize(("rules", "expected"), [([], True), (["5"], False), (["5", "6"], True)])
+def test_an_import_has_no_batches_while_an_earlier_release_may_write_the_journal(rules, expected):
+    records = [Record(0, at, 0, None, b"", {RULES_HEADER: one}) for at, one in enumerate(rules)]
+    journal = SimpleNamespace(
+        partition_sizes=lambda: {0: len(records)}, read_partition=lambda _, start: records[start:]
+    )
+    assert _knows_batches(journal) is expected
 
 
 def count_records(topics):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from itertools import pairwise
 
 from hypothesis import given, settings
@@ -11,19 +12,23 @@ from msgspec.structs import replace
 from cli.outages import review
 from cli.outages.credit_report import print_credits
 from services.sla.audit.credit_preview import preview_partition
+from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
 from services.sla.audit.outage_import.run import correction_event
+from services.sla.projections.subscriptions import all_targets
 from services.status.pages.feeds import _subjects
 from services.status.subscribers.announcements import find_announcements
 from shared.events.codec import encode
 from shared.terms.model import Exact
 from shared.time import DAY, HOUR, MINUTE
+from tests.sla.projections.test_held_corrections import restarted, wait
 from tests.sla.story import (
     Story,
     cancelled,
     corrected,
     granted,
     instant,
+    months,
     observed,
     published,
     started,
@@ -61,8 +66,17 @@ class Importer:
     def events(self, spans):
         return [correction_event(one, self.story.now) for one in self.plan(spans).corrections]
 
-    def run(self, spans, most=None):
-        events = self.events(spans)[:most]
+    def batches(self, spans):
+        """The events as `preview_import` makes them, which plans on a copy with what is held."""
+        known, copy = self.story.projection.history, restarted(self.story)
+        copy.projection.release_corrections()
+        plan = plan_import(spans, copy.projection.history.targets, known.terms, self.imported, self.story.now)
+        subscribed = map(all_targets, known.subscriptions.values())
+        divided = divide_into_batches(plan.corrections, subscribed, str(len(self.story.entries)), known.held)
+        return [correction_event(one, self.story.now) for one in divided]
+
+    def run(self, spans, most=None, in_batches=False):
+        events = (self.batches if in_batches else self.events)(spans)[:most]
         self.imported |= {(one.target, one.starts_at, one.ends_at, one.at) for one in events}
         return self.story.record(*events)
 
@@ -114,11 +128,49 @@ def test_a_common_outage_of_several_targets_is_granted_once():
     assert list(totals(story.emitted)) == ["S-1/outage/2026-10-05T02:00:00.000Z", "S-1/uptime/2026-10"]
 
 
-def test_a_credit_that_no_order_avoids_is_shown_as_temporary():
-    """Each target alone breaks the month; together they are one long outage, which has its own credit."""
-    spans = [*history((100, 20 * HOUR), target="a"), *history((115, 20 * HOUR), target="b")]
+JOINED = [*history((100, 20 * HOUR), target="a"), *history((115, 20 * HOUR), target="b")]
+"""Each target alone breaks the month; together they are one long outage, which has its own credit."""
+JOINED_CREDIT = "S-1/outage/2026-10-05T02:00:00.000Z"
+
+
+@settings(max_examples=20, derandomize=True, deadline=None)
+@given(OUTAGES, OUTAGES, OUTAGES, st.integers(0, 7))
+def test_a_file_and_its_correction_revise_everything_once_even_if_they_are_resumed(a, b, mended, most):
+    batched, single = (customers(("a",), ("a", "b"), ("b",)) for _ in range(2))
+    importer, one_by_one = Importer(batched), Importer(single)
+    for outages in a, mended:
+        spans = [*history(*outages, target="a"), *history(*b, target="b")]
+        emitted = [*importer.run(spans, most, True), *importer.run(spans, None, True)]
+        assert batched.projection.history.held is None
+        revised = [(one.subscription, one.month) for one in months(emitted)]
+        assert set(Counter([*revised, *(one.credit for one in granted(emitted))]).values()) <= {1}
+        one_by_one.run(spans)
+        assert totals(batched.emitted) == totals(single.emitted)
+
+
+def test_only_targets_that_subscriptions_link_share_a_batch():
+    story = customers(("a", "c", "shared"), ("c", "e"), ("b", "shared"))
+    events = Importer(story).batches([one for name in "abcde" for one in history((5, HOUR), target=name)])
+    assert [(one.target, one.batch.size) for one in events if one.state == "up"] == [
+        *((name, 6) for name in "ace"),
+        *((name, 2) for name in "bd"),
+    ]
+
+
+def test_the_preview_after_an_interruption_shows_what_follows_from_both_parts():
     story = customers(("a", "b"))
-    outage, month = preview(story, *Importer(story).events(spans)).changes
+    importer = Importer(story)
+    importer.run(JOINED, 3, True)
+    assert shown(preview(restarted(story), corrected(START, START + HOUR, "up", target="b"))) == []
+    other_file = [*JOINED[:3], *history((115, 20 * HOUR), (800, MINUTE), target="b")]
+    found = preview(restarted(story), *importer.batches(other_file))
+    assert (shown(found), importer.run(other_file, None, True)) == ([(JOINED_CREDIT, "new", 0, 658)], [])
+    assert [one.credit for one in granted(wait(story))] == [JOINED_CREDIT]
+
+
+def test_without_batches_a_credit_that_no_order_avoids_is_shown_as_temporary():
+    story = customers(("a", "b"))
+    outage, month = preview(story, *Importer(story).events(JOINED)).changes
     assert (outage.kind, outage.after) == ("new", 658)
     assert (month.kind, month.after, month.highest) == ("temporary", 0, 329)
 

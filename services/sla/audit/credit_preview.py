@@ -204,8 +204,11 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
 def preview_partition(projection: SlaProjection, events: Sequence[Event], now: int) -> CreditPreview:
     """Applies `events` to the projection of one partition, which is of no other use afterwards."""
     history = projection.history
+    if not any(getattr(event, "batch", None) for event in events):
+        projection.release_corrections()  # an import that is under way is not these events' doing
     expected_before, rights_before = _expected_credits(history, events, now), rights_to_terminate(history)
     emitted = [each for event in events for each in apply_event(projection, event, now)]
+    emitted += projection.release_corrections()  # they would follow once the wait for another batch is over
     revisions = [each for each in emitted if isinstance(each, CreditGranted)]
     by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
     for revision in revisions:

@@ -56,6 +56,16 @@ class PresentHistories:
             and not targets.isdisjoint(event.targets)
         }
 
+    def subscribed_targets(self) -> dict[tuple[str, str], set[str]]:
+        """By account and subscription, the targets that it has at any time."""
+        targets: dict[tuple[str, str], set[str]] = {}
+        for event in map(_decode, self._subscription_records):
+            if isinstance(event, SubscriptionStarted | SubscriptionChanged) and isinstance(
+                event.targets, tuple
+            ):
+                targets.setdefault((event.account, event.subscription), set()).update(event.targets)
+        return targets
+
     def owners_of(self, credit: str) -> set[tuple[int, str]]:
         """The partition and the id of each subscription that a credit with this id could belong to."""
         return {

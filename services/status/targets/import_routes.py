@@ -14,7 +14,7 @@ from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 from shared.contracts.status.requests.targets import ImportedCorrections
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import DowntimeCorrected
+from shared.events import DowntimeCorrected, ImportBatch
 from shared.time import MINUTE, Instant
 from shared.topics import UPTIME_CHANGES
 from shared.web.author import current_author
@@ -44,9 +44,10 @@ def import_routes(
         for one in body.corrections:
             times = Instant(one.starts_at), Instant(one.ends_at)
             author = current_author() or "api"
+            batch = None if one.batch is None else ImportBatch(one.batch.id, one.batch.size)
             await events.publish(
                 DowntimeCorrected(
-                    one.target, *times, one.state, one.reason, author, Instant(at), imported=True
+                    one.target, *times, one.state, one.reason, author, Instant(at), imported=True, batch=batch
                 )
             )
             await asyncio.sleep(0.002)  # the journal orders records of different targets by their millisecond

@@ -19,7 +19,7 @@ from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
-from shared.events import State
+from shared.events import ImportBatch, State
 from shared.terms.versions import TermsVersions
 from shared.time import DAY, HOUR
 
@@ -37,6 +37,7 @@ class ObservedSpan(Struct, frozen=True):
     ends_at: int
     state: State
     reason: str = ""
+    batch: ImportBatch | None = None
 
 
 class KeptSpan(Struct, frozen=True):
@@ -141,7 +142,8 @@ def _plan_target(
 
 
 def _in_safe_order(outages: Iterable[ObservedSpan], zone: str) -> list[ObservedSpan]:
-    """Orders outages so that each credit only rises towards its final amount, wherever an order can.
+    """Orders outages so that an interrupted import grants nothing that its rest takes back, wherever an order
+    can.
 
     Outages of several targets that overlap are one outage to whoever depends on them all. They follow each
     other from the earliest on, because its start names the credit; and the longest such group of a month

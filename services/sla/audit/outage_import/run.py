@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from hashlib import sha256
 
-from msgspec import Struct
+from msgspec import Struct, to_builtins
+from msgspec.structs import replace
 
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
+from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
 from services.sla.audit.present_history import open_histories
+from services.sla.journal_entries import RULES
 from services.sla.projections.timeline import Timeline
 from shared.contracts.client import ServiceClient
 from shared.contracts.status.targets import IMPORT_CORRECTIONS
@@ -24,6 +29,7 @@ from shared.topics import UPTIME_CHANGES
 
 _AT_ONCE = 50
 """Corrections in one request. Others who correct or announce something wait for its end."""
+_FIRST_RULES_WITH_BATCHES = 6
 
 
 class SubscriptionsUnpublished(OperatorError):
@@ -59,12 +65,17 @@ def preview_import(
     OperatorError where the journal cannot be read."""
     _check_published(billing)
     with open_histories(settings) as histories:
-        history = histories.read(0, now)[0].history  # every partition has every target
+        projection = histories.read(0, now)[0]  # every partition has every target
+        history, held = projection.history, projection.history.held
+        projection.release_corrections()  # what an interrupted import has published is not missing
         timelines = {name: history.targets.get(name) or Timeline() for name in {one.target for one in spans}}
         imported = set(_imported_corrections(settings, timelines, histories.reader))
         plan = plan_import(spans, timelines, history.terms, imported, now)
+        if _knows_batches(KafkaJournal(settings)):
+            subscribed, name = histories.subscribed_targets().values(), secrets.token_hex(6)
+            plan = replace(plan, corrections=divide_into_batches(plan.corrections, subscribed, name, held))
         at = max([now, *(key[3] for key in imported)])
-        events = [correction_event(span, at) for span in plan.corrections]
+        events = [replace(correction_event(span, at), imported=True) for span in plan.corrections]
         return ImportPreview(plan, mark_held(billing, preview_on(histories, events, now)))
 
 
@@ -91,6 +102,7 @@ def publish_import(
                 "ends_at": format_instant(span.ends_at),
                 "state": span.state,
                 "reason": span.reason,
+                **({"batch": to_builtins(span.batch)} if span.batch else {}),
             }
             for span in plan.corrections[first : first + _AT_ONCE]
         ]
@@ -101,7 +113,14 @@ def publish_import(
 def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
     """The correction as the projection sees it: who states it, and why, changes no credit."""
     times = Instant(span.starts_at), Instant(span.ends_at)
-    return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at))
+    return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at), batch=span.batch)
+
+
+def _knows_batches(journal: KafkaJournal) -> bool:
+    """False while the SLA service may still be an earlier release. That would apply a batch one by one, and
+    a replay by today's rules would not give the revisions that it has published."""
+    last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
+    return all(int(entry.headers.get(RULES, 1)) >= _FIRST_RULES_WITH_BATCHES for entry in last)
 
 
 def _check_published(billing: ServiceClient) -> None:

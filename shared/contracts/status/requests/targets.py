@@ -75,6 +75,15 @@ class NewCorrection(BaseModel):
     )
 
 
+class CorrectionBatch(BaseModel):
+    """So many different corrections, of any number of requests, have this `id`. Credits are computed once all
+    have arrived, or five minutes after the last that did."""
+
+    model_config = ConfigDict(extra="forbid")
+    id: str = Field(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f]*$")
+    size: int = Field(ge=1, le=2**31 - 1)
+
+
 class ImportedCorrection(BaseModel):
     """How a former monitor saw a target from `starts_at` until `ends_at`."""
 
@@ -84,6 +93,7 @@ class ImportedCorrection(BaseModel):
     ends_at: InstantText
     state: Literal["up", "down"]
     reason: str = Field(default="", max_length=1_000, pattern=r"^[^\x00-\x1f]*$")
+    batch: CorrectionBatch | None = None
 
 
 class ImportedCorrections(BaseModel):

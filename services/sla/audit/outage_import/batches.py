@@ -1,0 +1,59 @@
+"""Divides an import into batches, each of which the SLA projection applies at once.
+
+All corrections that concern a subscription are in one batch. Batches are no larger than that needs, because
+the SLA service does nothing else while it restates the subscriptions of one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec.structs import replace
+
+from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.projections.held_corrections import HeldCorrections
+from shared.events import ImportBatch
+
+
+def divide_into_batches(
+    corrections: Sequence[ObservedSpan],
+    subscribed: Iterable[set[str]],
+    name: str,
+    held: HeldCorrections | None = None,
+) -> list[ObservedSpan]:
+    """Returns the corrections batch by batch, and within a batch in their order. `subscribed` has the targets
+    of each subscription, and `name` is unique to this import. Corrections that are as many as an interrupted
+    batch in `held` lacks complete that batch, so that nobody has to wait for it."""
+    held = held or HeldCorrections()
+    targets = {each.target for each in corrections} | {each.target for each in held.corrections.values()}
+    group_of = _group_targets(targets, subscribed)
+    missing = held.count_missing()
+    interrupted = {
+        (group_of[each.target], missing[each.batch]): each.batch
+        for each in held.corrections.values()
+        if each.batch is not None and each.batch in missing
+    }
+    groups: dict[str, list[ObservedSpan]] = {}
+    for each in corrections:
+        groups.setdefault(group_of[each.target], []).append(each)
+    divided = []
+    for number, (group, own) in enumerate(sorted(groups.items()), 1):
+        batch = interrupted.get((group, len(own))) or ImportBatch(f"{name}-{number}", len(own))
+        divided += [replace(each, batch=batch) for each in own]
+    return divided
+
+
+def _group_targets(targets: set[str], subscribed: Iterable[set[str]]) -> dict[str, str]:
+    """By target, the first of all `targets` to which a chain of subscriptions links it."""
+    first = {target: target for target in targets}
+
+    def find(target: str) -> str:
+        while first[target] != target:
+            first[target] = first[first[target]]
+            target = first[target]
+        return target
+
+    for own in subscribed:
+        linked = {find(target) for target in own & targets}
+        first |= dict.fromkeys(linked, min(linked, default=""))
+    return {target: find(target) for target in targets}
