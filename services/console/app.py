@@ -27,6 +27,7 @@ from services.console.access.sessions import Sessions
 from services.console.access.sign_in import sign_in_routes
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
+from services.console.background.outage_imports import OutageImports
 from services.console.background.terms_comparisons import TermsComparisons
 from services.console.lookups.service_health import read_counters
 from services.console.pages.assets import Assets
@@ -91,6 +92,7 @@ def build_app(
     app.state.kafka = kafka
     app.state.explanations, app.state.comparisons = CreditExplanations(kafka), TermsComparisons(kafka)
     app.state.evidence = EvidenceFiles(kafka)
+    app.state.outage_imports = OutageImports(lambda: live.announce_from_thread("outage-imports"))
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

@@ -61,6 +61,11 @@ class BackgroundTasks(Generic[T]):
             self.changed.wait_for(lambda: task.is_done or is_enough(task), wait_s)
             return copy(task)
 
+    def find(self, key: Hashable) -> T | None:
+        """Returns a copy of the task of `key`, if there is one."""
+        with self.changed:
+            return copy(self._tasks.get(key))
+
     def _run(self, task: T, work: Callable[[T], object]) -> None:
         try:
             with self._slots:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
+from queue import Queue
 
-from fastapi import FastAPI
+from fastapi import FastAPI, Response
 from playwright.sync_api import Page, expect
 
 from shared.contracts.client import BILLING, STATUS
@@ -68,6 +69,51 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()
     STATUS.delete("/targets/archive")
     BILLING.post("/subscriptions/archivists/cancellation", {"ends_on": str(month + timedelta(days=31))})
+
+
+def test_a_progress_bar_follows_the_import_across_a_reload_to_its_end(browser, start_console, topics):
+    """The status service answers each request when the test lets it."""
+    status, answers = FastAPI(), Queue()
+    status.add_api_route("/targets", lambda: [{"target": "slow", "name": "Slow", "host": None}])
+    status.add_api_route(
+        "/imported-corrections", lambda: Response(status_code=answers.get(timeout=60)), methods=["POST"]
+    )
+    days = (datetime(2025, 1, 1, 9, tzinfo=UTC) + timedelta(days=day) for day in range(119))
+    table = "target,start,duration\n" + "".join(f"slow,{day.isoformat()},5 min\n" for day in days)
+
+    def start_import(page):
+        file = {"name": "outages.csv", "mimeType": "text/csv", "buffer": table.encode()}
+        page.get_by_label("File", exact=True).set_input_files(file)
+        page.get_by_label("Observed from").fill("2025-01-01")
+        page.get_by_label("Observed until").fill("2025-12-31")
+        page.get_by_role("button", name="Preview credits").click()
+        page.get_by_role("button", name="Import history").click()
+        expect(page.get_by_text("0 of 120 periods imported")).to_be_visible()
+
+    with (
+        serve_api(status, "status"),
+        browser.new_page(base_url=start_console(), locale="en-GB") as page,
+    ):
+        state, bar = page.locator("#import-state"), page.get_by_role("progressbar", name="Import outages")
+        page.goto("/sign-in?after=/targets/outages/import")
+        page.get_by_role("button", name="Olga").click()
+        start_import(page)
+        answers.put(204)
+        expect(bar).to_have_attribute("value", "50")
+        page.reload()
+        expect(bar).to_have_attribute("value", "50")
+        assert find_accessibility_problems(page) == []
+        answers.put(409)
+        expect(state).to_contain_text("Import the same file again")
+
+        page.get_by_role("link", name="Choose the file again").click()
+        start_import(page)
+        for _ in range(3):
+            answers.put(204)
+        expect(state).to_contain_text("Outages: 119. Targets: 1.")
+        expect(bar).to_have_count(0)
+        page.goto("/targets/outages/import/before-a-restart")
+        expect(state).to_contain_text("Preview the same file again")
 
 
 def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console, tmp_path):

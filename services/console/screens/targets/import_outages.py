@@ -10,15 +10,15 @@ from fastapi.responses import Response
 from msgspec.structs import asdict
 
 from services.console.access.people import Role
+from services.console.background.outage_imports import OutageImports
 from services.console.pages.forms import describe_unreadable
 from services.console.screens.targets.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.outage_import.period import read_period_end, read_zone
 from services.sla.audit.outage_import.problems import SHOWN_MOST, ImportRefused, Problem
-from services.sla.audit.outage_import.run import preview_import, publish_import
+from services.sla.audit.outage_import.run import preview_import
 from services.sla.audit.outage_import.table import Observations, read_outages
 from services.sla.audit.outage_import.targets import read_known_targets
-from shared.contracts.client import RequestRefused
 from shared.errors import OperatorError
 from shared.locales.locale import Locale
 from shared.user_input.dates import read_moment
@@ -34,7 +34,7 @@ def begin_import(request: StaffRequest) -> Response:
 
 @SCREEN.post("/outages/import", Role.OPERATIONS)
 def import_outages(request: StaffRequest) -> Response:
-    """Shows what the import would do. Imports it if that is what the person has seen and confirmed."""
+    """Shows what the import would do. Starts it if that is what the person has seen and confirmed."""
     form = request.form
     try:
         found = _read_observations(request)
@@ -50,14 +50,21 @@ def import_outages(request: StaffRequest) -> Response:
         form.refuse("", "cost_unknown", why=str(error))
         return _render(request)
     if form.values.get("confirmed") == preview.digest:
-        try:
-            publish_import(request.status, preview.plan)
-        except RequestRefused as error:
-            form.refuse("", "import_interrupted", why=str(error))
-            return _render(request)
-        return request.redirect("/targets", request.locale.text("import_done"))
+        _imports(request).start(preview.digest, preview.plan, request.status)
+        return request.redirect(f"/targets/outages/import/{preview.digest}")
     is_outdated = bool(form.values.get("confirmed"))
     return _render(request, preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
+
+
+@SCREEN.get("/outages/import/{digest}")
+def show_import(request: StaffRequest, digest: str) -> Response:
+    """How far an import is, or how it has ended."""
+    return request.render("import_progress.html", task=_imports(request).find(digest))
+
+
+def _imports(request: RequestContext) -> OutageImports:
+    imports: OutageImports = request.request.app.state.outage_imports
+    return imports
 
 
 def _read_observations(request: RequestContext) -> Observations | None:

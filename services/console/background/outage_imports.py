@@ -1,0 +1,52 @@
+"""Publishes confirmed imports of outages in the background, so that they go on when their page is reloaded or
+closed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from services.sla.audit.outage_import.plan import ImportPlan
+from services.sla.audit.outage_import.run import publish_import
+from shared.contracts.client import ServiceClient
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
+
+_KEPT_MOST = 100
+
+
+class ImportTask(BackgroundTask):
+    """An import of `total` corrections, of which so many are `published`."""
+
+    def __init__(self, plan: ImportPlan) -> None:
+        super().__init__()
+        self.total, self.published = len(plan.corrections), 0
+        self.targets = len({each.target for each in plan.corrections})
+        self.outages = sum(each.state == "down" for each in plan.corrections)
+
+
+class OutageImports:
+    """The imports that people have confirmed, one after the other. `announce` lets their pages reload."""
+
+    def __init__(self, announce: Callable[[], None]) -> None:
+        self._announce = announce
+        self._tasks = BackgroundTasks[ImportTask]("import", _KEPT_MOST, at_a_time=1)
+
+    def start(self, digest: str, plan: ImportPlan, status: ServiceClient) -> None:
+        """Publishes the plan of the preview with this `digest`, unless that is under way."""
+        self._tasks.request(
+            digest, partial(ImportTask, plan), partial(self._publish, plan, status), again=True
+        )
+
+    def find(self, digest: str) -> ImportTask | None:
+        """None if this console has not started it."""
+        return self._tasks.find(digest)
+
+    def _publish(self, plan: ImportPlan, status: ServiceClient, task: ImportTask) -> None:
+        def advance(corrections: int) -> None:
+            task.published += corrections
+            self._announce()
+
+        try:
+            publish_import(status, plan, advance)
+        finally:
+            self._announce()  # signals are gathered for a moment, and by then the task is done
