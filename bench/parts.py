@@ -21,6 +21,7 @@ from bench import (
     mass_credits,
     memory,
     one_server,
+    outage_import,
     probe,
     restart,
     shared_server,
@@ -131,6 +132,10 @@ def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield shared_server.measure_beside_baseline(chosen.customers * 10)
 
 
+def _outage_import(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    yield alone(outage_import.measure)
+
+
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield from explain.measure(settings, subscriptions=chosen.customers)
     yield from explain.measure_growth(settings)
@@ -162,6 +167,7 @@ PARTS = {
     "figures-memory": Part(_figures_memory, (figures_memory.rows,), ("customers",)),
     "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
+    "outage-import": Part(_outage_import, (outage_import.rows,)),
     "replay": Part(_replay, (year.rows,), ("years",)),
     "explain": Part(_explain, (explain.rows,), ("customers",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
