@@ -41,6 +41,7 @@ from shared.web.api import (
     guarded,
     new_api,
 )
+from shared.web.batch import batch_routes
 
 
 def build_api(
@@ -63,6 +64,7 @@ def build_api(
     needs_token = guarded(TOKEN, token)
     has_stripe = getattr(connector, "name", None) == "stripe"
     for routes in (
+        batch_routes(api),
         subscription_routes(engine, rules, clock, copy_profile),
         invoice_routes(engine, rules, clock),
         final_invoice_routes(engine, rules, clock),

@@ -24,6 +24,7 @@ from shared.activity.api import log_activity
 from shared.database import Clock
 from shared.web.api import Check, Health, add_health, guard_bodies, guarded, new_api
 from shared.web.api_document import Problem
+from shared.web.batch import batch_routes
 
 _DESCRIPTION = """What staff write on the status page, and the webhooks that changes are posted to.
 
@@ -72,14 +73,16 @@ def build_api(
         return known
 
     away = {"model": Problem, "description": _AWAY}
+    needs_token = guarded(TOKEN, token)
     for routes in (
+        batch_routes(api),
         page_routes(page),
         log_activity(api, engine, activity, clock),
         incident_routes(engine, clock, page, public_ids),
         webhook_routes(engine, clock, public_ids, rules, lambda: page().language),
         *more_routes,
     ):
-        api.include_router(routes, dependencies=guarded(TOKEN, token), responses={503: away})
+        api.include_router(routes, dependencies=needs_token, responses={503: away})
     return api
 
 

@@ -37,6 +37,7 @@ from shared.activity.api import log_activity
 from shared.clock import Clock
 from shared.contracts.support.profile import MAX_LOGO_BYTES
 from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
+from shared.web.batch import batch_routes
 from shared.web.limits import MAX_BODY_BYTES
 
 _DESCRIPTION = """What a help desk reports about tickets, and what staff decide.
@@ -78,6 +79,7 @@ def build_api(
     api.description, api.openapi_tags = _DESCRIPTION, _TAGS
     needs_token = guarded(TOKEN, token)
     for routes in (
+        batch_routes(api),
         ticket_routes(engine, settings, clock),
         attachment_routes(engine, settings),
         worklist_routes(engine, clock),

@@ -174,9 +174,7 @@ class ServiceClient(NamedTuple):
             headers["Garant-Author"] = escape_author(author)
         if key is not None:
             headers["Idempotency-Key"] = key
-        url = self.url + path
-        if parameters := _without_none(query or {}):
-            url += f"?{urlencode(parameters, doseq=True)}"
+        url = self.url + add_query(path, query or {})
         sent = None if body is None else _without_none(body)
         try:
             response = send_request(method, url, sent, headers, timeout_s or self.timeout_s)
@@ -188,8 +186,7 @@ class ServiceClient(NamedTuple):
                 self.name,
             ) from None
         if response.status >= 300:
-            kind = ServiceAway if response.status in (502, 503, 504) else RequestRefused
-            raise kind(_error_message(response), self.name, response.status, _wrong_fields(response))
+            raise _read_refusal(self.name, response)
         return response
 
     def _token(self) -> str:
@@ -206,6 +203,22 @@ STATUS = ServiceClient("status", "GARANT_STATUS_API_PORT", 28088)
 def quote_path(text: str) -> str:
     """An id as one part of a path."""
     return quote(text, safe="")
+
+
+def add_query(path: str, query: dict[str, Any]) -> str:
+    """`path` with the parameters that are not None."""
+    parameters = urlencode(_without_none(query), doseq=True)
+    return f"{path}?{parameters}" if parameters else path
+
+
+def read_refusal(service: str, status: int, body: Any) -> RequestRefused:
+    """The error for a response of `service` with this status and JSON."""
+    return _read_refusal(service, Response(status, HTTPMessage(), json.dumps(body).encode()))
+
+
+def _read_refusal(service: str, response: Response) -> RequestRefused:
+    kind = ServiceAway if response.status in (502, 503, 504) else RequestRefused
+    return kind(_error_message(response), service, response.status, _wrong_fields(response))
 
 
 def _encode_date(value: object) -> str:

@@ -89,21 +89,21 @@ class PageContext(ABC):
         part is missing."""
         running = self._calls.submit(call)
 
-        @cache
-        def wait() -> T | None:
-            try:
-                # Waiting only for calls that have a thread: else calls that make calls could take every
-                # thread of the pool, and wait for ever.
-                return call() if running.cancel() else running.result()
-            except RequestRefused as problem:
-                if not isinstance(problem, ServiceAway) and problem.status != 401:
-                    raise
-                if problem.service not in self.away:
-                    self.away.append(problem.service)
-                    log.warning("console.part_missing", service=problem.service, reason=str(problem))
-                return None
+        # Waiting only for calls that have a thread: else calls that make calls could take every thread of
+        # the pool, and wait for ever.
+        return cache(lambda: self.unless_away(call if running.cancel() else running.result))
 
-        return wait
+    def unless_away(self, call: Callable[[], T]) -> T | None:
+        """The result of a call in this thread; None under the same conditions as in `start`."""
+        try:
+            return call()
+        except RequestRefused as problem:
+            if not isinstance(problem, ServiceAway) and problem.status != 401:
+                raise
+            if problem.service not in self.away:
+                self.away.append(problem.service)
+                log.warning("console.part_missing", service=problem.service, reason=str(problem))
+            return None
 
     def call_all(self, calls: Mapping[str, Callable[[], Any]]) -> dict[str, Any]:
         """The results of several calls of one kind, which `start` runs at the same time."""

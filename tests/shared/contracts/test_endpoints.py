@@ -25,6 +25,7 @@ from tests.upgrade.surface import api_routes, gather
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 FOR_OUTSIDERS = {"POST /zammad"}
+IN_EVERY_SERVICE = ("shared/contracts/activity.py", "shared/contracts/batch.py")
 ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "statement_routes")
 
 
@@ -49,7 +50,7 @@ def build_api(service):
 def find_endpoints(service):
     return {
         f"{module(path)}.{name}": value
-        for path in sources(f"shared/contracts/{service}", "shared/contracts/activity.py")
+        for path in sources(f"shared/contracts/{service}", *IN_EVERY_SERVICE)
         for name, value in vars(import_module(module(path))).items()
         if isinstance(value, Endpoint)
     }
@@ -89,7 +90,7 @@ def test_calls_name_only_the_ids_parameters_and_fields_that_their_route_takes(se
             if one.arg == "body" and isinstance(one.value, ast.Dict):
                 fields = {key.value for key in one.value.keys if isinstance(key, ast.Constant)}
                 assert fields <= offered.get(f"{route} body", set()), place
-            elif one.arg not in (None, "body", "key", "timeout_s"):
+            elif one.arg not in (None, "body", "key", "timeout_s", "unless"):
                 assert f"query:{one.arg}" in offered[route], place
 
 

@@ -1,0 +1,95 @@
+"""Sends a page's requests to a service as one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import cache
+from typing import Any, TypeVar
+
+from services.console.pages.context import PageContext
+from shared.contracts.batch import GET_BATCH, BatchedResponse
+from shared.contracts.client import RequestRefused, ServiceClient, add_query, read_refusal
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.reading import read
+
+T = TypeVar("T")
+
+IF_OFFERED = (404, 422)
+"""How an older release refuses a request that it does not know."""
+_ROWS_MOST = 1_000
+
+
+class Batch:
+    """Collects GET requests, and sends them at the end of its `with` block. Each returns a function that
+    waits for the answer, like `PageContext.start`.
+
+    The service answers them one after the other. So what must show while its database hangs belongs into
+    another batch than what needs the database."""
+
+    def __init__(self, request: PageContext, service: ServiceClient) -> None:
+        self._request, self._service = request, service
+        self._addresses: list[str] = []
+
+    def __enter__(self) -> Batch:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._wait = self._request.start(self._send)
+
+    def call(
+        self, endpoint: Endpoint[T], /, *ids: str, unless: Collection[int] = (), **query: Any
+    ) -> Callable[[], T | None]:
+        """The answer is None where the service refuses with a status in `unless`."""
+        wait = self.request(endpoint, *ids, unless=unless, **query)
+        return cache(lambda: None if (response := wait()) is None else endpoint.read(response.body))
+
+    def read_all(
+        self, endpoint: Endpoint[list[T]], /, *, unless: Collection[int] = (), **query: Any
+    ) -> Callable[[], list[T] | None]:
+        """All rows of an endpoint that answers in pages."""
+        first = self.call(endpoint, unless=unless, limit=_ROWS_MOST, **query)
+
+        @cache
+        def wait() -> list[T] | None:
+            if len(first() or ()) < _ROWS_MOST:
+                return first()
+            return self._request.unless_away(lambda: self._service.read_all(endpoint, **query))
+
+        return wait
+
+    def request(
+        self, endpoint: Endpoint[Any], /, *ids: str, unless: Collection[int] = (), **query: Any
+    ) -> Callable[[], BatchedResponse | None]:
+        """Like `call`, for whoever needs the headers."""
+        number = len(self._addresses)
+        self._addresses.append(add_query(endpoint.path_to(*ids), query))
+
+        def pick() -> BatchedResponse | None:
+            response = None if (responses := self._wait()) is None else responses[number]
+            if not isinstance(response, RequestRefused):
+                return response
+            if response.status not in unless:
+                raise response
+            return None
+
+        return lambda: self._request.unless_away(pick)
+
+    def _send(self) -> list[BatchedResponse | RequestRefused]:
+        try:
+            responses = self._service.call(GET_BATCH, get=self._addresses)
+        except RequestRefused as refusal:
+            if refusal.status != 404:  # an older service has no such route
+                raise
+            return [self._send_alone(address) for address in self._addresses]
+        name = self._service.name
+        return [one if one.status < 300 else read_refusal(name, one.status, one.body) for one in responses]
+
+    def _send_alone(self, address: str) -> BatchedResponse | RequestRefused:
+        try:
+            response = self._service.request("GET", address)
+        except RequestRefused as refusal:
+            if not refusal.status:  # no answer at all: the others would wait as long
+                raise
+            return refusal
+        headers = {name.lower(): value for name, value in response.headers.items()}
+        return read(BatchedResponse, {"status": response.status, "headers": headers, "body": response.json()})

@@ -1,0 +1,145 @@
+"""Answers several GET requests as one. A small request costs several times more to carry and route than to
+answer, and a page of the console has up to ten for one service."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from collections.abc import Callable
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from functools import cache, partial
+from threading import Lock
+from typing import Annotated, NamedTuple, cast
+from urllib.parse import unquote
+
+from fastapi import APIRouter, FastAPI, HTTPException, Query, Request, Response
+from fastapi.dependencies.models import Dependant
+from fastapi.dependencies.utils import solve_dependencies
+from fastapi.exceptions import RequestValidationError
+from fastapi.routing import APIRoute, RouteContext, iter_route_contexts
+from starlette.concurrency import run_in_threadpool
+
+from shared.contracts.batch import BATCH_MOST, GET_BATCH, BatchedResponse
+
+_listing = Lock()
+"""FastAPI changes the filters of warnings while it lists routes, so two APIs of one process take turns."""
+
+
+class _Route(NamedTuple):
+    """`dependant` has its parameters, and the dependencies that the batch itself has not passed."""
+
+    match: Callable[[str], re.Match[str] | None]
+    context: RouteContext
+    dependant: Dependant
+
+
+def batch_routes(api: FastAPI) -> APIRouter:
+    """The route. It reaches the routes of `api` that answer JSON, each with its own dependencies, so that a
+    token opens no more than it does otherwise. Include it first: FastAPI tries routes one by one."""
+    routes = APIRouter(tags=["batch"])
+    list_routes = cache(partial(_list_routes, api))  # at the first request, when all have been added
+
+    async def prepare(batch: Request, address: str, stack: AsyncExitStack) -> Callable[[], Response]:
+        """What is left to do for a request in a thread. A coroutine does its work here."""
+        raw_path, _, query = address.partition("?")
+        path = unquote(raw_path)
+        found, route, dependant = _find_route(list_routes(), path)
+        if route.response_field is None or route.path == GET_BATCH.path:
+            raise HTTPException(400, f"{route.path} cannot be part of a batch; request it by itself.")
+        own = {"path": path, "path_params": found, "query_string": query.encode()}
+        solved = await solve_dependencies(
+            request=Request({**batch.scope, **own}),
+            dependant=dependant,
+            async_exit_stack=stack,
+            embed_body_fields=False,
+        )
+        if solved.errors:
+            raise RequestValidationError(solved.errors)
+        call = partial(route.dependant.call, **solved.values)
+        if inspect.iscoroutinefunction(call):
+            return partial(_serialize, route, await call(), solved.response)
+        return lambda: _serialize(route, call(), solved.response)
+
+    @routes.get(GET_BATCH.path, response_model=list[BatchedResponse])
+    async def batch(
+        request: Request,
+        get: Annotated[list[str], Query(max_length=BATCH_MOST, description="A path with its query")],
+    ) -> Response:
+        """The responses to several GET requests, in their order. One that is refused leaves the others
+        alone."""
+        steps: list[Callable[[], Response] | Exception] = []
+        async with AsyncExitStack() as stack:
+            for address in get:
+                try:
+                    steps.append(await prepare(request, address, stack))
+                except Exception as error:
+                    steps.append(error)
+            outcomes = await run_in_threadpool(lambda: [_attempt(step) for step in steps])
+        responses = [one if isinstance(one, Response) else await _refuse(request, one) for one in outcomes]
+        return Response(b"[%b]" % b",".join(map(_encode, responses)), media_type="application/json")
+
+    return routes
+
+
+def _list_routes(api: FastAPI) -> list[_Route]:
+    with _listing:
+        every = list(iter_route_contexts(api.routes))
+    found = [
+        one for one in every if isinstance(one.original_route, APIRoute) and "GET" in (one.methods or ())
+    ]
+    batch = next(one for one in found if one.path == GET_BATCH.path)
+    passed = [one.call for one in batch.dependant.dependencies]
+    routes = []
+    for one in found:
+        left = [each for each in one.dependant.dependencies if each.call not in passed]
+        routes.append(_Route(one.path_regex.match, one, replace(one.dependant, dependencies=left)))
+    return routes
+
+
+def _find_route(routes: list[_Route], path: str) -> tuple[dict[str, str], RouteContext, Dependant]:
+    """The first route that matches, after the ids in the path."""
+    for route in routes:
+        if found := route.match(path):
+            return found.groupdict(), route.context, route.dependant
+    raise HTTPException(404)
+
+
+def _attempt(step: Callable[[], Response] | Exception) -> Response | Exception:
+    try:
+        return step if isinstance(step, Exception) else step()
+    except Exception as error:
+        return error
+
+
+def _serialize(route: RouteContext, result: object, response: Response) -> Response:
+    """Gives `response`, on which the route has set its headers, the body that FastAPI would send."""
+    if isinstance(result, Response):
+        return result
+    value, errors = route.response_field.validate(result)
+    if errors:
+        raise TypeError(f"the answer of {route.path} does not fit its model")
+    response.status_code = response.status_code or 200
+    response.body = route.response_field.serialize_json(
+        value,
+        exclude_unset=route.response_model_exclude_unset,
+        exclude_defaults=route.response_model_exclude_defaults,
+        exclude_none=route.response_model_exclude_none,
+    )
+    return response
+
+
+async def _refuse(request: Request, error: Exception) -> Response:
+    """The API's usual response to an error. Raises an error for which it has none."""
+    handlers = request.app.exception_handlers
+    handler = next((handlers[kind] for kind in type(error).__mro__ if kind in handlers), None)
+    if handler is None:
+        raise error
+    response = handler(request, error)
+    return cast(Response, await response if inspect.isawaitable(response) else response)
+
+
+def _encode(response: Response) -> bytes:
+    headers, body = json.dumps(dict(response.headers)).encode(), bytes(response.body) or b"null"
+    return b'{"status":%d,"headers":%b,"body":%b}' % (response.status_code, headers, body)
