@@ -12,12 +12,15 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.stripe_sync.store import describe_sync
-from services.billing.summaries import NextInvoice, Summaries, read_summaries
-from shared.contracts.billing.overview import BlockedInvoices, Overview, Reason
+from services.billing.summaries import NextInvoice, Promises, Summaries, read_summaries
+from shared.contracts.billing.overview import BlockedInvoices, Dependents, Overview, Reason
 from shared.database import Clock, read_transaction
 from shared.time import Instant
+from shared.web.api import Text
 
 _ACCOUNTS_MOST = 10
+_VERSIONS_KEPT = 3
+"""Whoever names an earlier version of the targets, or one that another instance has sent, gets them all."""
 
 
 def overview_routes(
@@ -25,14 +28,22 @@ def overview_routes(
 ) -> APIRouter:
     """The route."""
     routes = APIRouter(tags=["subscriptions"])
+    sent: dict[str, Promises] = {}
 
     @routes.get("/overview")
-    def show() -> Overview:
-        """Shows the targets that subscriptions depend on today, and the invoices that wait."""
+    def show(targets_version: Text | None = None) -> Overview:
+        """Shows the targets that subscriptions depend on today, and the invoices that wait. Send the
+        `targets_version` of the last answer, at first an empty one, to get only what has changed."""
+        nonlocal sent
         now = clock()
         with read_transaction(engine) as connection:
-            overview = read_overview(connection, rules, now)
+            summaries = read_summaries(connection, rules, now)
+            overview = _describe_overview(connection, summaries, sent.get(targets_version or ""))
             overview.stripe = describe_sync(connection, now) if has_stripe else None
+        if targets_version is not None:
+            overview.targets_version = summaries.promises_version
+            # A new dict, because other threads read it.
+            sent = dict([*sent.items()][-_VERSIONS_KEPT:]) | {summaries.promises_version: summaries.promises}
         return overview
 
     return routes
@@ -42,13 +53,26 @@ def read_overview(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Summaries] | None = None
 ) -> Overview:
     """The overview as of `now`. `cache` takes the place of the one that all routes share."""
-    summaries = read_summaries(connection, rules, now, cache)
+    return _describe_overview(connection, read_summaries(connection, rules, now, cache), None)
+
+
+def _describe_overview(connection: Connection, summaries: Summaries, known: Promises | None) -> Overview:
+    """Of the targets only those that differ from `known`, if the caller has these."""
     return Overview(
         subscriptions=len(summaries.by_id),
-        targets=summaries.promised_targets,
+        targets=summaries.promised_targets if known is None else _list_changes(known, summaries.promises),
+        only_changed_targets=known is not None,
         blocked=_group_blocked(summaries, is_restore_unconfirmed(connection)),
         imported=summaries.imported,
     )
+
+
+def _list_changes(before: Promises, after: Promises) -> list[Dependents]:
+    changed = set() if before is after else {target for target, _ in before.items() ^ after.items()}
+    found = ((target, *after.get(target, (0, ""))) for target in sorted(changed, key=lambda one: one or ""))
+    return [
+        Dependents(target=target, subscriptions=count, account=account) for target, count, account in found
+    ]
 
 
 @lru_cache(maxsize=1)

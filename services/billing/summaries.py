@@ -6,11 +6,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cached_property, lru_cache, partial
+from hashlib import sha256
 from itertools import islice
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from msgspec import Struct
+from msgspec import Struct, json
 from sqlalchemy import Connection, Engine
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
@@ -31,6 +32,9 @@ from shared.contracts.billing.subscriptions import DependentResponse, TargetDepe
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
 from shared.time import Instant
+
+Promises = dict[str | None, tuple[int, str]]
+"""By target, to how many subscriptions its uptime is promised, and the account of the first."""
 
 
 class NextInvoice(NamedTuple):
@@ -81,12 +85,19 @@ class Summaries:
         return [one.subscription for one in self.next_invoices if one.is_final]
 
     @cached_property
-    def promised_targets(self) -> list[Dependents]:
+    def promises(self) -> Promises:
         counts = Counter(target for one in self.by_id.values() for target in one.promised)
         first = {target: one.account for one in reversed([*self.by_id.values()]) for target in one.promised}
-        return [
-            _describe_target(target, subscriptions, first[target]) for target, subscriptions in counts.items()
-        ]
+        return {target: (subscriptions, first[target]) for target, subscriptions in counts.items()}
+
+    @cached_property
+    def promises_version(self) -> str:
+        """The same in every instance that has the same `promises`."""
+        return sha256(json.encode((list(self.promises), list(self.promises.values())))).hexdigest()[:32]
+
+    @cached_property
+    def promised_targets(self) -> list[Dependents]:
+        return [_describe_target(target, *promise) for target, promise in self.promises.items()]
 
     @cached_property
     def imported(self) -> ImportedInvoices:

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from operator import itemgetter
 from typing import Any
 
@@ -68,7 +68,8 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
     async def targets(request: Request) -> Response:
         if refusal := refuse_public(request.scope):
             return refusal
-        return JSONResponse(target_states(uptime, request.query_params.get("state")))
+        query = request.query_params
+        return JSONResponse(target_states(uptime, query.get("state"), query.getlist("target")))
 
     async def work_periodically(worker: SlaWorker | UptimeWorker) -> None:
         while True:
@@ -116,9 +117,11 @@ def _respond(ok: bool, **more: object) -> Response:
     return JSONResponse({"ok": ok, **more}, 200 if ok else 503)
 
 
-def target_states(uptime: UptimeWorker, only: str | None = None) -> list[dict[str, Any]]:
+def target_states(
+    uptime: UptimeWorker, only: str | None = None, named: Collection[str] = ()
+) -> list[dict[str, Any]]:
     """The targets of this instance: the state of each, since when, and the last slot that was decided.
-    With `only`, those in that state."""
+    With `only`, those in that state; with `named`, those among them."""
     targets = [
         {
             "target": target,
@@ -127,8 +130,8 @@ def target_states(uptime: UptimeWorker, only: str | None = None) -> list[dict[st
             "last_decided_slot": _format(state.status.last_decided_slot),
         }
         for partition in uptime.partitions.values()
-        for target, state in partition.states.items()
-        if only in (None, state.status.state)
+        for target in set(named) or partition.states
+        if (state := partition.states.get(target)) is not None and only in (None, state.status.state)
     ]
     return sorted(targets, key=itemgetter("target"))
 

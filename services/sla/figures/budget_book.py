@@ -4,11 +4,14 @@ down, and when time alone changes it; and then once for all subscriptions that d
 from __future__ import annotations
 
 import time
+from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from datetime import date
+from functools import cached_property
 from typing import Any
 
+from services.sla.figures.budget_causes import group_by_cause
 from services.sla.figures.budget_prices import Payer, payer_under
 from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
 from services.sla.figures.present_timelines import measurement_overdue_at
@@ -60,19 +63,40 @@ class _Cohort:
         return min(self.until, self.overdue_at)
 
 
+class SortedGroups(list[BudgetGroup]):
+    """All groups at one moment, the tightest first. It never changes, so any thread can read it."""
+
+    def __init__(self, groups: Iterable[BudgetGroup]) -> None:
+        super().__init__(sorted(groups, key=_tightness))
+        self._down = [group for group in self if group.is_down]
+
+    @cached_property
+    def causes(self) -> list[list[BudgetGroup]]:
+        """`group_by_cause` of all."""
+        return group_by_cause(self)
+
+    def list_tight(self, used_percent: int, *, or_down: bool) -> list[BudgetGroup]:
+        """Those that have used so much, then with `or_down` the others whose target is down. It is quick
+        however many are left out."""
+        end = bisect_right(self, -used_percent, key=lambda group: -group.time_budget.used_percent)
+        return self[:end] + [
+            one for one in self._down if or_down and one.time_budget.used_percent < used_percent
+        ]
+
+
 class BudgetBook:
     """One thread calls `update` every few seconds; any thread can ask for `groups`."""
 
     def __init__(self, replica: JournalReplica) -> None:
         self._replica = replica
         self._generation: int | None = None
-        self._groups: list[BudgetGroup] | None = None
+        self._groups: SortedGroups | None = None
         self.as_of = 0
         """The time of the last update (ms)."""
         self._forget()
         replica.listen(self._note_entry)
 
-    def groups(self) -> Sequence[BudgetGroup]:
+    def groups(self) -> SortedGroups:
         """All budgets, the tightest first: the same object for as long as none has changed. It does not wait.
         Raises Unavailable."""
         groups, is_current = self._groups, self._generation == self._replica.generation
@@ -113,7 +137,7 @@ class BudgetBook:
         if self._groups is None or set(found) != set(self._groups):
             for group in found:
                 _ = group.stakes  # so that no page waits for the sums
-            self._groups = sorted(found, key=_tightness)
+            self._groups = SortedGroups(found)
 
     def _forget(self) -> None:
         self._cohorts: dict[Hashable, _Cohort] = {}

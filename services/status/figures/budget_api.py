@@ -33,13 +33,14 @@ _AFTER_FAILURE_S = 60.0
 
 def select_groups(page: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:
     """The groups of budgets that pass the filters of `page`."""
-    for group in book.groups():
-        if (
-            (group.time_budget.used_percent >= page.used_percent or (page.or_down and group.is_down))
-            and page.cause in (None, group.cause or "")
-            and (page.target is None or page.target in group.states or page.target in dict(group.used_by))
-        ):
-            yield group
+    groups = book.groups().list_tight(page.used_percent, or_down=page.or_down)
+    if (cause := page.cause) is not None:
+        groups = [one for one in groups if (one.cause or "") == cause]
+    if (target := page.target) is not None:
+        groups = [
+            one for one in groups if target in one.states or (one.used_by and target in dict(one.used_by))
+        ]
+    return iter(groups)
 
 
 def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: "") -> APIRouter:
@@ -63,7 +64,9 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
     def list_causes(page: Annotated[BudgetPage, Query()], cut: CutPage) -> list[BudgetCause]:
         """The budgets summed up by the target that uses them, the most urgent first."""
         end = page.after + page.limit
-        shown = cut(group_by_cause(select_groups(page, book))[page.after : end + 1], page, lambda _: end)
+        is_all = not page.used_percent and page.cause is None and page.target is None
+        causes = book.groups().causes if is_all else group_by_cause(select_groups(page, book))
+        shown = cut(causes[page.after : end + 1], page, lambda _: end)
         return [
             one.model_copy(update={"target_name": name_of(one.target) or None}) if one.target else one
             for one in map(sum_up, shown)

@@ -27,6 +27,7 @@ from services.status.history.target_history import (
     forget_before,
     take_back_correction,
 )
+from services.status.history.target_watch import TargetWatch
 from services.status.history.verdicts import JudgedTerms, TermsRecords, accepted_terms, has_terms, judge_terms
 from services.status.site.config import PageConfig, add_components
 from services.status.site.model import (
@@ -128,6 +129,7 @@ class PageProjection:
         self.counted_targets: dict[str, ComponentHistory] = {}
         """The figures that staff have asked for of targets with counts of requests, which are costly."""
         self.state = state or ProjectionState()
+        self.watch = TargetWatch(self.state.targets, (*self.state.configured, *self.state.declared))
         self._components: list[ComponentHistory] = []
         self._by_target: dict[str, list[ComponentHistory]] = {}
         self._changes: dict[date, tuple[ConditionChange, ...]] = {}
@@ -156,7 +158,10 @@ class PageProjection:
         self._months_changed |= set(self._changes)
 
     def _history(self, target: str) -> TargetHistory:
-        return self.state.targets.setdefault(target, TargetHistory())
+        if target not in self.state.targets:
+            self.state.targets[target] = TargetHistory()
+            self.watch.note(target)
+        return self.state.targets[target]
 
     @property
     def positions(self) -> dict[str, int]:
@@ -275,6 +280,7 @@ class PageProjection:
                 self.state.declared.pop(removed, None)
         elif not event.trial:
             self.state.configured[event.target] = ConfiguredTarget(event, timestamp_ms)
+            self.watch.note(event.target)
         before = self.config
         self._update_components()
         return self.config != before
@@ -287,6 +293,7 @@ class PageProjection:
         known = self.state.declared.get(event.target)
         if known is None or known.at <= event.at:
             self.state.declared[event.target] = event
+            self.watch.note(event.target)
 
     def _apply_observation(self, names: Iterable[str], through: int) -> bool:
         """Notes that targets were observed up to `through` (ms).
@@ -307,6 +314,7 @@ class PageProjection:
     def _apply_to_target(self, event: EventOfOneTarget) -> bool:
         target = self._history(event.target)
         since = apply_event(target, event)
+        self.watch.note(event.target)
         if len(target.timeline.changed_at) % _FORGET_EVERY == 0:
             forget_before(target, self._needed_from)
         return self._mark_target(event.target, since)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Annotated
 
 from fastapi import APIRouter, Query
@@ -9,26 +10,42 @@ from fastapi import APIRouter, Query
 from services.status.history.projection import PageProjection
 from services.status.targets.target_view import TargetView, TargetViews
 from shared.clock import Clock
-from shared.contracts.status.targets import Condition, Measuring
-from shared.web.api import AnyId
+from shared.contracts.status.targets import Condition, Measuring, MeasuringProblems
+from shared.web.api import AnyId, Text
 
 
 def measuring_routes(projection: PageProjection, views: TargetViews, clock: Clock) -> APIRouter:
-    """The route. It is a coroutine, because the projection belongs to the event loop."""
+    """The routes. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["targets"])
+
+    def judge(names: Collection[str], now: int) -> dict[str, Measuring]:
+        state = projection.state
+        removed = {name for name in names if name in state.removed and name not in state.configured}
+        found = (views.find(name, now) for name in names)
+        known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
+        return {**dict.fromkeys(removed, "removed"), **known}
+
+    def judge_doubtful(now: int) -> dict[str, Measuring]:
+        return judge(views.perhaps_unmeasured(now).union(projection.state.removed), now)
 
     @routes.get("/measuring")
     async def measuring(target: Annotated[list[AnyId] | None, Query()] = None) -> dict[str, Measuring]:
         """Every target that is known, by id, or those of them that `target` names. `silent`: no location says
         whether it is up or down."""
-        state, now = projection.state, clock()
-        names = set(target or (*state.targets, *state.configured, *state.declared, *state.removed))
-        removed = {name for name in state.removed if name in names and name not in state.configured}
-        # Thousands, which need no closer look.
-        sure: dict[str, Measuring] = {} if target else dict.fromkeys(views.surely_measured(now), "measured")
-        found = (views.find(name, now) for name in names.difference(sure) | removed)
-        known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
-        return {**sure, **dict.fromkeys(removed, "removed"), **known}
+        now = clock()
+        if target:
+            return judge(target, now)
+        return {**dict.fromkeys(views.surely_measured(now), "measured"), **judge_doubtful(now)}
+
+    @routes.get("/measuring-problems")
+    async def measuring_problems(reported_version: Text = "") -> MeasuringProblems:
+        """What `/measuring` says, for whoever asks often. Send the `reported_version` of the last answer, and
+        the measured targets are left out until their list changes."""
+        judged = judge_doubtful(clock())
+        problems = {name: judged[name] for name in judged if judged[name] != "measured"}
+        version, reported = projection.watch.list_reported()
+        listed = [] if version == reported_version else sorted(reported)
+        return MeasuringProblems(problems=problems, reported=listed, reported_version=version)
 
     return routes
 

@@ -103,24 +103,20 @@ class TargetViews:
 
     def perhaps_not_up(self, now_ms: int) -> list[str]:
         """The targets but those that were reported up lately. It is quick with thousands of them."""
-        silent_before = now_ms - self._silent_after_ms
-        return [
-            name
-            for name, one in self._projection.state.targets.items()
-            if (states := one.timeline.states)
-            and (states[-1] != "up" or one.timeline.through < silent_before)
-        ]
+        histories = self._projection.state.targets
+        doubtful = self._projection.watch.list_doubtful(now_ms - self._silent_after_ms)
+        return sorted(name for name in doubtful if name in histories and histories[name].timeline.states)
+
+    def perhaps_unmeasured(self, now_ms: int) -> set[str]:
+        """The targets but those of `surely_measured`. It is quick however many are up."""
+        silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
+        doubtful = self._projection.watch.list_doubtful(silent_before)
+        return {name for name in doubtful if not _is_measured(histories.get(name), silent_before)}
 
     def surely_measured(self, now_ms: int) -> list[str]:
         """The targets that were reported up or down lately. It is quick with thousands of them."""
-        silent_before = now_ms - self._silent_after_ms
-        return [
-            name
-            for name, one in self._projection.state.targets.items()
-            if (states := one.timeline.states)
-            and states[-1] in ("up", "down")
-            and one.timeline.through >= silent_before
-        ]
+        silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
+        return [name for name, one in histories.items() if _is_measured(one, silent_before)]
 
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
         """Whether agents still probe a target, as far as is known: they never say that they have stopped. Of
@@ -176,6 +172,12 @@ def _is_overruled(configured: ConfiguredTarget, declared: TargetDeclared | None)
 def page_components(projection: PageProjection, target: str) -> Iterable[str]:
     """The components of the status page that depend on the target."""
     return [one.id for one in projection.config.components if target in one.targets]
+
+
+def _is_measured(history: TargetHistory | None, silent_before: int) -> bool:
+    if history is None or not history.timeline.states:
+        return False
+    return history.timeline.states[-1] in ("up", "down") and history.timeline.through >= silent_before
 
 
 def _is_known(history: TargetHistory | None) -> bool:

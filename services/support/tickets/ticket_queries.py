@@ -84,6 +84,15 @@ def ticket_at(row: Row[Any], now: int) -> Ticket:
     return Ticket.model_validate(_ticket_values(row, now))
 
 
+class TicketRow:
+    """A row of `tickets` as an `OpenTicket` at `now` (ms), which costs far less than a whole `Ticket`."""
+
+    def __init__(self, row: Row[Any], now: int) -> None:
+        self.row, self.sla_status, self.resolution = row, _sla_status(row, now), _resolution(row, now)
+        self.severity, self.assignee = row.severity, row.assignee
+        self.waiting_for_customer = row.waiting_for_customer
+
+
 def _ticket_values(row: Row[Any], now: int) -> dict[str, Any]:
     return {**row._mapping, "sla_status": _sla_status(row, now), "resolution": _resolution(row, now)}
 

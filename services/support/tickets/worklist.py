@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, case, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, case, func, or_, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.email.outbox import UNDELIVERED
 from services.support.plans import is_always_promised
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
 from services.support.tickets.remaining_quota import list_remaining_quotas, read_quota_promises
-from services.support.tickets.ticket_queries import ticket_at
+from services.support.tickets.ticket_queries import TicketRow, ticket_at
 from shared.calendar import local_date
 from shared.contracts.support.outbox import ListedEmail
-from shared.contracts.support.tickets import Ticket
-from shared.contracts.support.worklist import OpenTickets, UnclassifiedWork, Worklist
+from shared.contracts.support.ticket_groups import group_tickets
+from shared.contracts.support.worklist import OpenTickets, TicketGroup, UnclassifiedWork, Worklist
 from shared.time import MINUTE
 
 LIST_LENGTH = 200
@@ -34,6 +34,29 @@ _STUCK_MS = 5 * MINUTE
 def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
     """The open tickets at `now` (ms): first those that are overdue or at risk, then the others by when they
     are due, then the answered ones, beginning with those whose resolution is overdue or at risk."""
+    waiting, answered = _read_open_rows(connection, now)
+    return OpenTickets(
+        now=now,
+        waiting=[ticket_at(row, now) for row in waiting],
+        waiting_count=_count(connection, tickets.c.received_at, _UNANSWERED)[0],
+        answered=[ticket_at(row, now) for row in answered],
+        answered_count=_count(connection, tickets.c.received_at, _ANSWERED)[0],
+    )
+
+
+def read_ticket_groups(
+    connection: Connection, now: int, person: str | None, limit: int
+) -> dict[str, TicketGroup]:
+    """The tickets of `read_open_tickets` by `group_tickets`, and of each group the first `limit`."""
+    waiting, answered = ([TicketRow(row, now) for row in rows] for rows in _read_open_rows(connection, now))
+    return {
+        name: TicketGroup(first=[ticket_at(one.row, now) for one in group[:limit]], count=len(group))
+        for name, group in group_tickets(waiting, answered, person).items()
+    }
+
+
+def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]], Sequence[Row[Any]]]:
+    """Those without a first response, and the others."""
     at_risk = or_(
         tickets.c.response.in_(("at-risk", "missed")), tickets.c.at_risk_at <= now, tickets.c.due_at < now
     )
@@ -41,15 +64,8 @@ def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
     resolution_due = tickets.c.resolution_due_at.nulls_last()
     urgent_first = case((tickets.c.due_at.is_not(None) & at_risk, 0), else_=resolution_urgent)
     due_first = (urgent_first, tickets.c.due_at.is_(None), tickets.c.due_at, resolution_due)
-    return OpenTickets(
-        now=now,
-        waiting=_list(connection, _UNANSWERED, now, *due_first),
-        waiting_count=_count(connection, tickets.c.received_at, _UNANSWERED)[0],
-        answered=_list(
-            connection, _ANSWERED, now, resolution_urgent, tickets.c.waiting_for_customer, resolution_due
-        ),
-        answered_count=_count(connection, tickets.c.received_at, _ANSWERED)[0],
-    )
+    answered_first = (resolution_urgent, tickets.c.waiting_for_customer, resolution_due)
+    return _list(connection, _UNANSWERED, *due_first), _list(connection, _ANSWERED, *answered_first)
 
 
 def _is_undelivered(now: int) -> ColumnElement[bool]:
@@ -96,10 +112,10 @@ def read_worklist(connection: Connection, now: int) -> Worklist:
 
 
 def _list(
-    connection: Connection, condition: ColumnElement[bool], now: int, *order: ColumnElement[Any]
-) -> list[Ticket]:
+    connection: Connection, condition: ColumnElement[bool], *order: ColumnElement[Any]
+) -> Sequence[Row[Any]]:
     query = select(tickets).where(condition).order_by(*order, tickets.c.received_at, tickets.c.ticket)
-    return [ticket_at(row, now) for row in connection.execute(query.limit(LIST_LENGTH))]
+    return connection.execute(query.limit(LIST_LENGTH)).all()
 
 
 def _count(

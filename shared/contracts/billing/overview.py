@@ -35,6 +35,17 @@ class ImportedInvoices(Answer):
 class Overview(Answer):
     subscriptions: int = Field(description="How many there are, also those that have ended or not begun")
     targets: list[Dependents]
+    only_changed_targets: bool = Field(
+        default=False,
+        exclude_if=lambda only: not only,
+        description="`targets` has only what differs from the request's `targets_version`; one that is gone "
+        "has 0 subscriptions",
+    )
+    targets_version: str | None = Field(
+        default=None,
+        exclude_if=lambda version: version is None,
+        description="Only if the request has this parameter. It changes when `targets` do",
+    )
     blocked: list[BlockedInvoices]
     imported: ImportedInvoices
     stripe: StripeSync | None = Field(

@@ -147,6 +147,16 @@ class ProbingResponse(Answer):
     states: dict[str, int]
 
 
+class MeasuringProblems(Answer):
+    """A target is measured if it is in `reported` and not in `problems`."""
+
+    problems: dict[str, Measuring] = Field(description="The targets that are known but not measured")
+    reported: list[str] = Field(
+        description="The targets that have ever had a state; empty if the request named this version"
+    )
+    reported_version: str
+
+
 LIST_TARGETS = Endpoint("GET", "/targets", list[TargetResponse])
 GET_TARGET = Endpoint("GET", "/targets/{target}", TargetDetailsResponse)
 ADD_TARGET = Endpoint("POST", "/targets", TargetResponse)
@@ -156,5 +166,6 @@ CORRECT_DOWNTIME = Endpoint("POST", "/targets/{target}/corrections", CorrectionR
 IMPORT_CORRECTIONS = Endpoint("POST", "/imported-corrections", NoneType)
 GET_PROBING = Endpoint("GET", "/probing", ProbingResponse)
 GET_MEASURING = Endpoint("GET", "/measuring", dict[str, Measuring])
+GET_MEASURING_PROBLEMS = Endpoint("GET", "/measuring-problems", MeasuringProblems)
 BEGIN_TRIAL = Endpoint("POST", "/trials", TrialResponse)
 GET_TRIAL = Endpoint("GET", "/trials/{trial}", TrialResponse)

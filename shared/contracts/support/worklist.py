@@ -46,6 +46,12 @@ class Worklist(OpenTickets):
     emails_count: int
 
 
+class TicketGroup(Answer):
+    first: list[Ticket]
+    count: int
+
+
 GET_WORKLIST = Endpoint("GET", "/worklist", Worklist)
 GET_OPEN_TICKETS = Endpoint("GET", "/worklist/tickets", OpenTickets)
+GET_TICKET_GROUPS = Endpoint("GET", "/worklist/ticket-groups", dict[str, TicketGroup])
 LIST_UNDELIVERED_EMAILS = Endpoint("GET", "/worklist/emails", list[ListedEmail])

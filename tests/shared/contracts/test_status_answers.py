@@ -25,3 +25,12 @@ def test_the_sla_service_answers_with_exactly_the_fields_of_its_contract():
     partition = SimpleNamespace(states={"web": state}, changed_at={})
     (row,) = target_states(SimpleNamespace(partitions={0: partition}))
     assert TargetStateResponse.model_validate(row).model_dump() == row
+
+
+def test_the_sla_service_gives_the_states_of_named_targets():
+    states = {
+        name: SimpleNamespace(status=SimpleNamespace(state=state, last_decided_slot=0))
+        for name, state in {"web": "up", "db": "down", "mail": "down"}.items()
+    }
+    worker = SimpleNamespace(partitions={0: SimpleNamespace(states=states, changed_at={})})
+    assert [one["target"] for one in target_states(worker, "down", ["web", "db", "db", "none"])] == ["db"]

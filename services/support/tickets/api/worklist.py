@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from fastapi import APIRouter
+from typing import Annotated
+
+from fastapi import APIRouter, Query
 from sqlalchemy import Engine
 
 from services.support.tickets.find_tickets import count_tickets
-from services.support.tickets.worklist import read_open_tickets, read_undelivered, read_worklist
+from services.support.tickets.worklist import (
+    read_open_tickets,
+    read_ticket_groups,
+    read_undelivered,
+    read_worklist,
+)
 from shared.contracts.support.outbox import ListedEmail
 from shared.contracts.support.tickets import TicketCounts
-from shared.contracts.support.worklist import OpenTickets, Worklist
+from shared.contracts.support.worklist import OpenTickets, TicketGroup, Worklist
 from shared.database import Clock, read_transaction
 from shared.web.author import current_author
 
@@ -29,6 +36,12 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
         """Only the tickets of the work list: those without a first response, and those that were answered."""
         with read_transaction(engine) as connection:
             return read_open_tickets(connection, clock())
+
+    @routes.get("/worklist/ticket-groups")
+    def ticket_groups(limit: Annotated[int, Query(ge=0, le=1_000)] = 30) -> dict[str, TicketGroup]:
+        """The same tickets in the groups `late`, `urgent`, `mine` and `others`, the first ones of each."""
+        with read_transaction(engine) as connection:
+            return read_ticket_groups(connection, clock(), current_author(), limit)
 
     @routes.get("/worklist/emails")
     def undelivered_emails() -> list[ListedEmail]:

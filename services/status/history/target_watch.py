@@ -1,0 +1,53 @@
+"""Knows the few targets that may not be up, so that nobody has to look at the thousands that are."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from hashlib import sha256
+
+from services.sla.projections.timeline import NEVER
+from services.status.history.target_history import TargetHistory
+
+
+class TargetWatch:
+    """A target stops being up only through an event, of which `note` must be told, or when its report is
+    overdue. `histories` are the projection's own, and `others` the targets that may have none."""
+
+    def __init__(self, histories: Mapping[str, TargetHistory], others: Iterable[str]) -> None:
+        self._histories = histories
+        self._doubtful = {*histories, *others}
+        self._oldest_report = NEVER
+        """Each target that is not doubtful was reported at this instant (ms) or later."""
+        self._reported: set[str] = set()
+        self._version = ""
+
+    def note(self, target: str) -> None:
+        """Notes that a target is new, or may have another state."""
+        self._doubtful.add(target)
+
+    def list_doubtful(self, silent_before: int) -> set[str]:
+        """All targets but those that are up, and were reported at `silent_before` (ms) or later."""
+        if self._oldest_report < silent_before:
+            self._doubtful.update(self._histories)
+            self._oldest_report = NEVER
+        doubtful = set()
+        for name in self._doubtful:
+            history = self._histories.get(name)
+            if history is None or not history.timeline.states:
+                doubtful.add(name)
+                continue
+            if name not in self._reported:
+                self._reported.add(name)
+                self._version = ""
+            if history.timeline.states[-1] == "up" and history.timeline.through >= silent_before:
+                self._oldest_report = min(self._oldest_report, history.timeline.through)
+            else:
+                doubtful.add(name)
+        self._doubtful = doubtful
+        return set(doubtful)
+
+    def list_reported(self) -> tuple[str, set[str]]:
+        """The targets that had a state at the last `list_doubtful`, with a version that is the same in every
+        instance that has the same."""
+        self._version = self._version or sha256(repr(sorted(self._reported)).encode()).hexdigest()[:32]
+        return self._version, self._reported
