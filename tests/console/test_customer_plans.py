@@ -34,6 +34,7 @@ def billing(tmp_path, clean_environment):
     clock = SetClock("2026-01-15T12:00:00.000Z")
     clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
     others = FastAPI()
+    others.get("/batch", status_code=404)(lambda: None)
     others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
     with (
         billing_database("sqlite", tmp_path) as engine,

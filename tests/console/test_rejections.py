@@ -66,7 +66,7 @@ def test_an_auditor_resolves_nothing_and_others_do_it_for_everybody(console) -> 
 def test_today_works_beside_a_support_service_that_is_not_upgraded_yet(console, tmp_path) -> None:
     with support_database("sqlite", tmp_path) as engine:
         api = build_api(engine, SupportSettings(), TOKEN, wall_clock, list, list)
-        api.router.routes.insert(0, Route("/rejections", Response(status_code=404)))
+        api.router.routes[:0] = [Route(path, Response(status_code=404)) for path in ("/rejections", "/batch")]
         sign_in(console, "olga")
         with serve_api(api, "support"):
             page = console.get("/today")

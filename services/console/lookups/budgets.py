@@ -19,6 +19,8 @@ from shared.time import MINUTE
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
+NO_BUDGETS = (404, 503)
+"""The refusals of a status service that works but has none: it is older, or still reads the journal."""
 _NEARLY_GONE_PERCENT = 90
 
 Shape = TypeVar("Shape", Budget, BudgetCause)
@@ -28,11 +30,11 @@ _Row = TypeVar("_Row")
 def fetch_budgets(
     status: ServiceClient, endpoint: Endpoint[list[_Row]], *ids: str, **query: Any
 ) -> list[_Row] | None:
-    """None where the status service works but has none to give: it is older, or still reads the journal."""
+    """None where the status service has none to give."""
     try:
         return status.call(endpoint, *ids, **query)
     except RequestRefused as refusal:
-        if refusal.status not in (404, 503):
+        if refusal.status not in NO_BUDGETS:
             raise
         return None
 

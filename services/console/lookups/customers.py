@@ -44,6 +44,11 @@ class Customers:
                 some = unknown[start : start + _NAMES_AT_ONCE]
                 self._call(account=some, limit=len(some))
 
+    def note_name(self, account: str, name: str) -> None:
+        """Saves reading a name that the page has already."""
+        with self._reads:
+            self._names[account] = name
+
     def search(self, text: str, after: str = "", limit: int = 8) -> list[Account]:
         """The first `limit` customers after the account `after` that have `text` in their name, account,
         subscriptions or people. Their names are read, too."""

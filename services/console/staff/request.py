@@ -20,6 +20,7 @@ from services.console.access.people import Person
 from services.console.access.sessions import Session, Sessions
 from services.console.lookups.colleagues import read_colleagues, read_contact_name
 from services.console.lookups.customers import Customers
+from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
 from services.console.pages.context import PageContext, choose_language
 from services.console.pages.renderer import read_locale
@@ -48,6 +49,7 @@ class Console:
         self.settings, self.sessions, self.clock = settings, sessions, clock
         self.zone = ConsoleZone(settings, clock)
         self.profile = KnownProfile(SUPPORT.call, clock)
+        self.target_lists = TargetLists()
         self.calls = ThreadPoolExecutor(32, "call")
         """For services that are asked at the same time."""
         self.imports = ThreadPoolExecutor(2, "import")

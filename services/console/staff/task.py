@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
+from services.console.lookups.batch import IF_OFFERED
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.contracts.endpoint import Endpoint
 
@@ -33,6 +34,6 @@ def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], **query: Any
     try:
         return service.call(endpoint, **query)
     except RequestRefused as refusal:
-        if refusal.status not in (404, 422):
+        if refusal.status not in IF_OFFERED:
             raise
         return None

@@ -37,7 +37,10 @@ def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, 
         gaps = find_gaps(kafka, credit.account, credit.subscription, dates, request.now) if dates else []
     except OperatorError as error:
         return {"problem": str(error)}
-    shown, measuring = gaps[:_SHOWN_MOST], request.status.call(GET_MEASURING)
+    shown = gaps[:_SHOWN_MOST]
+    measuring = (
+        request.status.call(GET_MEASURING, target=sorted({one.target for one in shown})) if shown else {}
+    )
     rows = [
         _describe(request, credit.subscription, one, measuring.get(one.target, "unknown")) for one in shown
     ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date, timedelta
+from functools import partial
 from itertools import dropwhile
 from typing import TypeVar, cast
 
@@ -11,12 +12,14 @@ from fastapi.responses import Response
 from msgspec import UNSET, Struct, UnsetType
 from starlette.exceptions import HTTPException
 
-from services.console.lookups.budgets import BudgetWording, fetch_budgets
-from services.console.screens.customers.address import describe_vat, read_address
+from services.console.lookups.batch import Batch
+from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
+from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, local_date, month_of
 from shared.contracts.billing.credits import LIST_CREDITS
+from shared.contracts.billing.customers import GET_CUSTOMER
 from shared.contracts.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
 from shared.contracts.billing.statements import LIST_STATEMENTS
 from shared.contracts.billing.subscriptions import (
@@ -33,7 +36,7 @@ from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
 from shared.contracts.status.account_month import LIST_CONSEQUENCES
 from shared.contracts.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
 from shared.contracts.status.late_facts import LIST_LATE_FACTS
-from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, Measuring
+from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS
 from shared.contracts.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
 from shared.contracts.support.tickets import LIST_TICKETS
 from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
@@ -50,6 +53,8 @@ _SHOWN_MOST = 5
 _HISTORY_MOST = 20
 _NAMED_MOST = 20
 """So many ids of targets fit into the address of a request."""
+_MISSING = (404,)
+"""The service does not know the customer or, being older, the route."""
 
 
 class Month(Struct, frozen=True):
@@ -101,34 +106,42 @@ class _Account(Struct, frozen=True):
 @SCREEN.get("/{account}")
 def show(request: StaffRequest, account: str) -> Response:
     """The customer with everything that staff ask about."""
-    billing, support, today = request.billing, request.support, local_date(request.now, request.zone)
+    today = local_date(request.now, request.zone)
     first_month = add_months(month_of(today), -_MONTHS)
+    with Batch(request, request.billing) as billing:
+        sold = _or_empty(billing.read_all(LIST_SUBSCRIPTIONS, unless=_MISSING, account=account))
+        recorded = _or_empty(billing.read_all(LIST_SUBSCRIPTION_EVENTS, unless=_MISSING, account=account))
+        months = _or_empty(billing.call(LIST_MONTHS, account=account, since=first_month, unless=_MISSING))
+        drafts = _or_empty(
+            billing.call(LIST_DRAFTS, account=account, through=today + timedelta(days=366), unless=_MISSING)
+        )
+        credits = _or_empty(billing.call(LIST_CREDITS, account=account, limit=_SHOWN_MOST, unless=_MISSING))
+        invoices = _or_empty(
+            billing.call(
+                LIST_INVOICES, account=account, newest_first=True, limit=_SHOWN_MOST, unless=_MISSING
+            )
+        )
+        statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
+        wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
+    with Batch(request, request.support) as support:
+        contacts = _or_empty(support.call(LIST_CONTACTS, account=account, unless=_MISSING))
+        quotas = _or_empty(support.call(LIST_QUOTAS, account, unless=_MISSING))
+        tickets = _or_empty(support.call(LIST_TICKETS, account=account, limit=_SHOWN_MOST, unless=_MISSING))
 
-    def start(call: Callable[[], list[T]]) -> Callable[[], list[T]]:
-        rows = request.start(lambda: unless_missing(call))
-        return lambda: rows() or []
-
-    sold = start(lambda: billing.read_all(LIST_SUBSCRIPTIONS, account=account))
-    recorded = start(lambda: billing.read_all(LIST_SUBSCRIPTION_EVENTS, account=account))
-    months = start(lambda: billing.call(LIST_MONTHS, account=account, since=first_month))
-    drafts = start(lambda: billing.call(LIST_DRAFTS, account=account, through=today + timedelta(days=366)))
-    credits = start(lambda: billing.call(LIST_CREDITS, account=account, limit=_SHOWN_MOST))
-    invoices = start(
-        lambda: billing.call(LIST_INVOICES, account=account, newest_first=True, limit=_SHOWN_MOST)
-    )
-    statements = start(lambda: billing.call(LIST_STATEMENTS, account))
-    contacts = start(lambda: support.call(LIST_CONTACTS, account=account))
-    quotas = start(lambda: support.call(LIST_QUOTAS, account))
-    tickets = start(lambda: support.call(LIST_TICKETS, account=account, limit=_SHOWN_MOST))
-    down = start(lambda: request.sla.call(LIST_TARGET_STATES, state="down"))
-    wait_for_budgets = request.start(lambda: fetch_budgets(request.status, LIST_ACCOUNT_BUDGETS, account))
-    late_facts = start(lambda: fetch_budgets(request.status, LIST_LATE_FACTS, account) or [])
-    notes = start(lambda: fetch_budgets(request.status, LIST_CONSEQUENCES, account) or [])
-    wait_for_address = request.start(lambda: read_address(request, account))
+    targets = sorted({target for one in sold() for target in one.targets})
+    named = targets if len(targets) <= _NAMED_MOST else None
+    with Batch(request, request.status) as status:
+        wait_for_budgets = status.call(LIST_ACCOUNT_BUDGETS, account, unless=NO_BUDGETS)
+        late_facts = _or_empty(status.call(LIST_LATE_FACTS, account, unless=NO_BUDGETS))
+        notes = _or_empty(status.call(LIST_CONSEQUENCES, account, unless=NO_BUDGETS))
+        measuring = status.call(GET_MEASURING, unless=_MISSING, target=named) if targets else dict
+    down = _read_down(request, named) if targets else []
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
-    found = _Account(events, months(), drafts(), quotas(), down())
+    found = _Account(events, months(), drafts(), quotas(), down)
     budgets, address = wait_for_budgets(), wait_for_address()
+    if address:
+        request.customers.note_name(account, address.name)
     if not (sold() or contacts() or tickets() or request.away):
         raise HTTPException(404)
     subscriptions = [_details(request, one, found, first_month, today) for one in sold()]
@@ -165,18 +178,19 @@ def show(request: StaffRequest, account: str) -> Response:
         ],
         contacts=contacts(),
         tickets=tickets(),
-        measuring=_read_measuring(request, sold()),
+        measuring=measuring(),
         promised=_find_common_promise(request, sold(), budgets or []),
     )
 
 
-def _read_measuring(request: RequestContext, sold: list[SubscriptionResponse]) -> dict[str, Measuring] | None:
-    """Whether the subscriptions' targets are measured. Asking for all is slow with thousands of targets."""
-    names = sorted({target for one in sold for target in one.targets})
-    if not names:
-        return {}
-    named = names if len(names) <= _NAMED_MOST else None
-    return request.start(lambda: unless_missing(lambda: request.status.call(GET_MEASURING, target=named)))()
+def _read_down(request: RequestContext, targets: list[str] | None) -> list[TargetStateResponse]:
+    """An older SLA service ignores `targets`, and gives all that are down."""
+    call = partial(request.sla.call, LIST_TARGET_STATES, state="down", target=targets)
+    return request.unless_away(lambda: unless_missing(call)) or []
+
+
+def _or_empty(wait: Callable[[], list[T] | None]) -> Callable[[], list[T]]:
+    return lambda: wait() or []
 
 
 def _find_common_promise(

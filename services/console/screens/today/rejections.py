@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from urllib.parse import urlencode
 
 from msgspec import Struct
 
 from services.console.access.people import Role
+from services.console.lookups.batch import Batch
 from services.console.staff.request import RequestContext
-from shared.contracts.client import RequestRefused
 from shared.contracts.reading import read
 from shared.contracts.support.rejections import LIST_REJECTIONS, Rejection
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
@@ -44,18 +45,25 @@ _OTHERWISE = Remedy("system", None, Role.OPERATIONS)
 
 def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRemedy]:
     """The oldest open rejections that this person can act on. Raises RequestRefused."""
+    with Batch(request, request.support) as support:
+        wait = ask_for_rejections(request, support, limit)
+    return wait()
+
+
+def ask_for_rejections(
+    request: RequestContext, support: Batch, limit: int
+) -> Callable[[], list[RejectionWithRemedy]]:
+    """`read_rejections` as part of a batch. An older support service keeps none."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]
-    try:
-        rows = [
-            row for one in topics for row in request.support.call(LIST_REJECTIONS, topic=one, limit=limit)
-        ]
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return []  # during an upgrade, from a support service that keeps none yet
-    return [_add_remedy(row) for row in sorted(rows, key=lambda row: row.rejection)[:limit]]
+    asked = [support.call(LIST_REJECTIONS, unless=(404,), topic=one, limit=limit) for one in topics]
+
+    def wait() -> list[RejectionWithRemedy]:
+        rows = sorted((row for one in asked for row in one() or ()), key=lambda row: row.rejection)
+        return [_add_remedy(row) for row in rows[:limit]]
+
+    return wait
 
 
 def _add_remedy(row: Rejection) -> RejectionWithRemedy:

@@ -7,15 +7,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from fastapi.responses import Response
 
 from services.console.access.people import Role
-from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, fetch_budgets
+from services.console.lookups.batch import IF_OFFERED, Batch
+from services.console.lookups.budgets import NO_BUDGETS, TIGHT, BudgetWording, address_of_cause
 from services.console.lookups.service_health import SERVICES, ServiceHealth, read_health
+from services.console.lookups.target_lists import TargetLists
 from services.console.screens.status_page.screen import pick
 from services.console.screens.system.system import certificate_tasks
 from services.console.screens.tickets.organizations import help_desk_tasks
 from services.console.screens.today import first_start, restore
-from services.console.screens.today.rejections import ROLES, read_rejections
+from services.console.screens.today.rejections import ROLES, ask_for_rejections
 from services.console.screens.today.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
 from services.console.screens.today.subscription_tasks import (
+    Unmeasured,
     blocked_tasks,
     find_unmeasured,
     imported_tasks,
@@ -26,15 +29,22 @@ from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task, call_if_offered
 from shared.calendar import local_date
+from shared.contracts.batch import BatchedResponse
 from shared.contracts.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
 from shared.contracts.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoiceResponse
-from shared.contracts.billing.overview import GET_OVERVIEW
+from shared.contracts.billing.overview import GET_OVERVIEW, Overview
 from shared.contracts.billing.seller import GET_SELLER
 from shared.contracts.billing.transfers import LIST_TRANSFERS, TransferResponse
 from shared.contracts.client import quote_path
 from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
 from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
-from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, TargetResponse
+from shared.contracts.status.targets import (
+    GET_MEASURING,
+    GET_MEASURING_PROBLEMS,
+    LIST_TARGETS,
+    MeasuringProblems,
+    TargetResponse,
+)
 from shared.contracts.status.terms import LIST_TERMS
 from shared.contracts.support.backups import GET_BACKUPS
 from shared.contracts.support.help_desks import GET_HELP_DESKS
@@ -43,8 +53,14 @@ from shared.contracts.support.outbox import ListedEmail
 from shared.contracts.support.profile import GET_PROFILE
 from shared.contracts.support.rejections import RESOLVE_REJECTIONS
 from shared.contracts.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
+from shared.contracts.support.ticket_groups import group_tickets
 from shared.contracts.support.tickets import Ticket
-from shared.contracts.support.worklist import GET_OPEN_TICKETS, LIST_UNDELIVERED_EMAILS
+from shared.contracts.support.worklist import (
+    GET_OPEN_TICKETS,
+    GET_TICKET_GROUPS,
+    LIST_UNDELIVERED_EMAILS,
+    TicketGroup,
+)
 from shared.profile.region import needs_own_terms
 from shared.time import parse_instant
 
@@ -66,33 +82,48 @@ _STUCK_MOST = 10
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     """What is late or broken, what is due next, and what waits for a decision."""
-    start, support, billing, status = request.start, request.support, request.billing, request.status
-    open_tickets = start(lambda: support.call(GET_OPEN_TICKETS))
-    quarantine = start(lambda: support.call(LIST_QUARANTINE, automatic=False))
-    undelivered_emails = start(lambda: support.call(LIST_UNDELIVERED_EMAILS))
-    held_credits = start(lambda: billing.call(LIST_HELD_CREDITS, limit=_SHOWN_MOST))
-    transfer_problems = start(lambda: _read_transfer_problems(request))
-    final_invoices = start(lambda: _read_final_invoices(request))
-    targets_down = start(lambda: _read_targets_down(request))
-    budget_causes = start(lambda: fetch_budgets(status, LIST_BUDGET_CAUSES, **TIGHT, limit=_SHOWN_MOST))
-    open_incidents = start(lambda: status.call(LIST_INCIDENTS, open=True))
-    open_rejections = start(lambda: read_rejections(request, _REJECTIONS_MOST + 1))
-    service_health = start(lambda: [read_health(service) for service in SERVICES])
-    billing_overview = start(lambda: call_if_offered(billing, GET_OVERVIEW))
-    seller = start(lambda: call_if_offered(billing, GET_SELLER))
-    measured_targets = start(lambda: call_if_offered(status, GET_MEASURING))
-    backups = start(lambda: call_if_offered(support, GET_BACKUPS))
-    hold = start(lambda: call_if_offered(billing, GET_HOLD))
-    terms = start(lambda: call_if_offered(status, LIST_TERMS))
-    setup = start(lambda: call_if_offered(support, GET_SETUP))
-    profile = start(lambda: call_if_offered(support, GET_PROFILE))
-    help_desks = start(lambda: call_if_offered(support, GET_HELP_DESKS))
+    kept = request.console.target_lists
+    with Batch(request, request.support) as support:
+        ticket_groups = support.call(GET_TICKET_GROUPS, unless=IF_OFFERED, limit=_SHOWN_MOST)
+        quarantine = support.call(LIST_QUARANTINE, automatic=False)
+        undelivered_emails = support.call(LIST_UNDELIVERED_EMAILS)
+        open_rejections = ask_for_rejections(request, support, _REJECTIONS_MOST + 1)
+        backups = support.call(GET_BACKUPS, unless=IF_OFFERED)
+        setup = support.call(GET_SETUP, unless=IF_OFFERED)
+        profile = support.call(GET_PROFILE, unless=IF_OFFERED)
+        help_desks = support.call(GET_HELP_DESKS, unless=IF_OFFERED)
+    with Batch(request, request.billing) as billing:
+        held_credits = billing.call(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
+        waiting_transfers = billing.call(
+            LIST_TRANSFERS, unless=IF_OFFERED, waiting=True, only_problems=True, limit=_SHOWN_MOST
+        )
+        drafts = billing.call(LIST_DRAFTS, unless=IF_OFFERED, only_final=True, limit=_SHOWN_MOST)
+        billing_overview = billing.call(
+            GET_OVERVIEW, unless=IF_OFFERED, targets_version=kept.dependents_version
+        )
+        seller = billing.call(GET_SELLER, unless=IF_OFFERED)
+        hold = billing.call(GET_HOLD, unless=IF_OFFERED)
+    with Batch(request, request.status) as status:
+        targets_down = status.request(LIST_TARGETS, state="down", limit=_SHOWN_MOST)
+        budget_causes = status.call(LIST_BUDGET_CAUSES, unless=NO_BUDGETS, **TIGHT, limit=_SHOWN_MOST)
+        problems = status.call(
+            GET_MEASURING_PROBLEMS, unless=IF_OFFERED, reported_version=kept.reported_version
+        )
+    with Batch(request, request.status) as status_database:
+        open_incidents = status_database.call(LIST_INCIDENTS, open=True)
+        terms = status_database.call(LIST_TERMS, unless=IF_OFFERED)
+    health = [read_health(service) for service in SERVICES]
 
-    worklist, emails, undelivered = open_tickets(), quarantine() or [], undelivered_emails() or []
-    held, transfers, finals = held_credits() or [], transfer_problems() or [], final_invoices() or []
-    down, down_count = targets_down() or ([], 0)
-    budgets, rejections, health = budget_causes(), open_rejections() or [], service_health() or []
-    overview, measuring = billing_overview(), measured_targets()
+    tickets, ticket_counts = _read_tickets(request, ticket_groups())
+    emails, undelivered = quarantine() or [], undelivered_emails() or []
+    held = held_credits() or []
+    # An older billing may ignore these filters.
+    transfers = [one for one in waiting_transfers() or () if one.problem]
+    finals = [one for one in drafts() or () if one.is_final]
+    down, down_count = _read_targets_down(targets_down())
+    budgets, rejections = budget_causes(), open_rejections()
+    overview = billing_overview()
+    measuring, unmeasured = _read_measuring(request, kept, overview, problems())
     is_new = overview is not None and not overview.subscriptions and bool(terms())
     fixed_zone = next((one.zone for one in terms() or () if one.effective_on is not None), "")
     region, abroad = None, False
@@ -104,35 +135,10 @@ def show(request: StaffRequest) -> Response:
     steps = list_steps(
         terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup(), abroad=abroad
     )
-    tickets = worklist.waiting if worklist else []
-    answered = worklist.answered if worklist else []
-    tickets = [*tickets, *(ticket for ticket in answered if ticket.resolution in _RESOLUTION_TONES)]
-    tickets.sort(key=lambda one: one.sla_status not in ("overdue", "at-risk") and one.resolution != "at-risk")
-    written = [
-        one for one in answered if not (one.waiting_for_customer or one.resolution in _RESOLUTION_TONES)
-    ]
-    unmeasured = find_unmeasured(overview.targets, measuring) if overview and measuring is not None else []
     blocked = overview.blocked if overview and not hold() else []
-    named = (
-        tickets,
-        written,
-        undelivered,
-        held,
-        finals,
-        rejections,
-        transfers,
-        unmeasured[:_SHOWN_MOST],
-        blocked,
-    )
+    shown = [ticket for group in tickets.values() for ticket in group]
+    named = (shown, undelivered, held, finals, rejections, transfers, unmeasured[:_SHOWN_MOST], blocked)
     request.customers.read_names(one.account for rows in named for one in rows if one.account)
-    late = [ticket for ticket in tickets if _is_overdue(ticket)]
-    late.sort(key=lambda ticket: ticket.severity != "down")
-    in_time = [ticket for ticket in tickets if not _is_overdue(ticket)]
-    coming = [ticket for ticket in in_time if ticket.severity != "down"]
-    urgent = [ticket for ticket in in_time if ticket.severity == "down"]
-    # Colleagues' tickets stay in view: their assignee may be away, or have left.
-    mine = [ticket for ticket in coming + written if ticket.assignee == request.person.id]
-    others = [ticket for ticket in coming + written if ticket.assignee != request.person.id]
     troubles = [
         *restore.restore_tasks(request, backups(), is_held=hold() is not None),
         *_open_incidents(request, open_incidents() or ()),
@@ -141,21 +147,22 @@ def show(request: StaffRequest) -> Response:
         *help_desk_tasks(request, help_desks()),
         *_undelivered(request, [email for email in undelivered if email.state == "waiting"][-_STUCK_MOST:]),
     ]
-    down = down[: max(_SHOWN_MOST - len(urgent) - len(troubles), 0)]  # a wide outage must not hide the rest
+    # A wide outage must not hide the rest.
+    down = down[: max(_SHOWN_MOST - ticket_counts["urgent"] - len(troubles), 0)]
     wording = BudgetWording(request.locale.language)
     causes = {one.target: one for one in budgets or ()}
     down_names = {target.target for target in down}
     groups = {
-        "late": [_ticket(request, ticket) for ticket in late[:_SHOWN_MOST]],
+        "late": [_ticket(request, ticket) for ticket in tickets["late"]],
         "now": [
-            *(_ticket(request, ticket) for ticket in urgent[:_SHOWN_MOST]),
+            *(_ticket(request, ticket) for ticket in tickets["urgent"]),
             *_targets_down(request, down, causes, wording),
             *troubles,
         ],
-        "mine": [_ticket(request, ticket) for ticket in mine],
+        "mine": [_ticket(request, ticket) for ticket in tickets["mine"]],
         "budgets": [_budget(one, wording) for one in causes.values() if one.target not in down_names],
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
-        "next": [_ticket(request, ticket) for ticket in others[:_SHOWN_MOST]],
+        "next": [_ticket(request, ticket) for ticket in tickets["others"]],
         "decide": [
             *imported_tasks(request, overview.imported if overview else None),
             *stripe_tasks(request, overview.stripe if overview else None),
@@ -173,8 +180,8 @@ def show(request: StaffRequest) -> Response:
         "today.html",
         groups=groups,
         counts={name: len(tasks) for name, tasks in groups.items()}
-        | {"late": len(late), "next": len(others)}
-        | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
+        | {"late": ticket_counts["late"], "mine": ticket_counts["mine"], "next": ticket_counts["others"]}
+        | {"now": ticket_counts["urgent"] + down_count + len(troubles), "unmeasured": len(unmeasured)},
         steps=steps,
         region=region,
         may_skip=request.person.has(*SKIPPING_ROLES),
@@ -211,8 +218,22 @@ def skip_step(request: StaffRequest, step: str) -> Response:
     return request.redirect("/today", request.locale.text("step_skipped"))
 
 
-def _is_overdue(ticket: Ticket) -> bool:
-    return ticket.sla_status == "overdue" or ticket.resolution == "missed"
+def _read_tickets(
+    request: StaffRequest, groups: Mapping[str, TicketGroup] | None
+) -> tuple[dict[str, list[Ticket]], dict[str, int]]:
+    """By group the first tickets, and how many there are. An older support service only lists them."""
+    if groups is not None:
+        return {name: one.first for name, one in groups.items()}, {
+            name: one.count for name, one in groups.items()
+        }
+    is_away = request.support.name in request.away
+    listed = None if is_away else request.unless_away(lambda: request.support.call(GET_OPEN_TICKETS))
+    whole = group_tickets(
+        listed.waiting if listed else [], listed.answered if listed else [], request.person.id
+    )
+    return {name: one[:_SHOWN_MOST] for name, one in whole.items()}, {
+        name: len(one) for name, one in whole.items()
+    }
 
 
 def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
@@ -232,11 +253,30 @@ def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
     )
 
 
-def _read_targets_down(request: StaffRequest) -> tuple[list[TargetResponse], int]:
+def _read_targets_down(response: BatchedResponse | None) -> tuple[list[TargetResponse], int]:
     """The first ones, and how many there are. An older status service does not say."""
-    answer = request.status.request("GET", LIST_TARGETS.path, query={"state": "down", "limit": _SHOWN_MOST})
-    targets = LIST_TARGETS.read(answer.json())
-    return targets, int(answer.headers.get("Garant-Total", len(targets)))
+    if response is None:
+        return [], 0
+    targets = LIST_TARGETS.read(response.body)
+    return targets, int(response.headers.get("garant-total", len(targets)))
+
+
+def _read_measuring(
+    request: StaffRequest, kept: TargetLists, overview: Overview | None, answer: MeasuringProblems | None
+) -> tuple[Mapping[str, str] | None, list[Unmeasured]]:
+    """How targets are measured, and the subscriptions of those that are not. The services' answers are to
+    requests with the versions of `kept`."""
+    lists = request.console.target_lists = kept.renew(overview, answer)
+    if answer is not None:
+        unmeasured = find_unmeasured(lists.list_unmeasured(answer.problems), answer.problems)
+        return lists.sample_measuring(answer.problems), unmeasured if overview else []
+    if request.status.name in request.away:
+        return None, []
+    # An older status service can only list all targets.
+    measuring = request.unless_away(lambda: call_if_offered(request.status, GET_MEASURING))
+    if overview is None or measuring is None:
+        return measuring, []
+    return measuring, find_unmeasured([*lists.dependents.values()], measuring)
 
 
 def _targets_down(
@@ -296,12 +336,6 @@ def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) 
         )
 
 
-def _read_transfer_problems(request: StaffRequest) -> list[TransferResponse]:
-    """An older billing refuses the filter, or ignores it."""
-    query = {"waiting": True, "only_problems": True, "limit": _SHOWN_MOST}
-    return [one for one in call_if_offered(request.billing, LIST_TRANSFERS, **query) or () if one.problem]
-
-
 def _transfer_problems(request: StaffRequest, transfers: Sequence[TransferResponse]) -> Iterator[Task]:
     for one in transfers:
         yield Task(
@@ -312,13 +346,6 @@ def _transfer_problems(request: StaffRequest, transfers: Sequence[TransferRespon
             parse_instant(one.changed_at),
             id=f"transfer-{one.number}",
         )
-
-
-def _read_final_invoices(request: StaffRequest) -> list[PendingInvoiceResponse]:
-    """A billing that does not know final invoices yet takes nothing else off the screen: it refuses the
-    request, or ignores its filter."""
-    drafts = call_if_offered(request.billing, LIST_DRAFTS, only_final=True, limit=_SHOWN_MOST)
-    return [one for one in drafts or () if one.is_final]
 
 
 def _final_invoices(request: StaffRequest, drafts: Sequence[PendingInvoiceResponse]) -> Iterator[Task]:
