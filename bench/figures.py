@@ -18,22 +18,31 @@ from statistics import median
 from typing import Any
 from unittest.mock import patch
 
-from fastapi.testclient import TestClient
-from sqlalchemy import Engine
-from structlog.testing import capture_logs
+from sqlalchemy import Engine, select
 
 from bench import tickets
+from bench.baseline import call_in_baseline
+from bench.billing_history import ORIGINALS, copy_originals
+from bench.figures_pages import (
+    VISITOR,
+    begin_outage,
+    compare,
+    measure_databases,
+    serve_support,
+    time_changes,
+    time_page,
+    time_pages,
+)
 from bench.figures_services import Services, fill_billing, give_each_a_server
 from bench.row import Row
+from services.billing.tables import subscriptions
 from services.status.runtime.short_collections import short_collections
-from services.support.api import build_api as build_support
-from services.support.settings import SupportSettings
 from shared.calendar import add_months, local_date, month_of
 from shared.clock import wall_clock
+from shared.database import read_transaction
 from shared.runtime import logs
 from shared.time import SECOND
 from tests.billing.helper import billing_database
-from tests.commands.helper import TOKEN, serve_api
 from tests.console import console, portal
 from tests.databases import SetClock
 from tests.support.helper import support_database
@@ -41,10 +50,6 @@ from tests.support.helper import support_database
 PART = "figures"
 _ROUNDS = 5
 _GOAL_MS = 100
-_OUTAGE_MINUTES = 200
-_DOWN_ONE_IN = 10
-_VISITOR = 5
-"""The number of the customer whose pages are asked for: one with monthly invoices and credits."""
 
 
 def measure(customers: int = 10_000) -> list[dict[str, Any]]:
@@ -57,26 +62,46 @@ def measure(customers: int = 10_000) -> list[dict[str, Any]]:
         stack.enter_context(short_collections())
         support, clock = stack.enter_context(support_database("sqlite", folder)), SetClock()
         clock.now = wall_clock()
-        settings = SupportSettings(portal_url="http://127.0.0.1")
-        stack.enter_context(serve_api(build_support(support, settings, TOKEN, clock, list, list), "support"))
+        serve_support(stack, support, clock)
         billing = stack.enter_context(billing_database("sqlite", folder))
         lines: list[dict[str, Any]] = []
         fill_billing(billing, folder, customers)
         for servers in ("one server", "a server each"):
+            line: dict[str, Any] = {"part": PART, "customers": customers, "servers": servers}
             if lines:
                 give_each_a_server(billing)
+                line |= _measure_others(folder, customers, billing, support, clock())
             with ExitStack() as running:
                 (home := folder / servers).mkdir()
                 services = Services(running, home, clock, billing)
                 if not lines:
                     tickets.fill(support, customers, clock(), [one.account for one in services.started])
-                found = _measure_services(services, home, support)
-                lines.append({"part": PART, "customers": customers, "servers": servers, **found})
+                lines.append(line | _measure_services(services, home, support, billing if lines else None))
         return lines
 
 
-def _measure_services(services: Services, home: Path, support: Engine) -> dict[str, Any]:
-    clock, visitor = services.clock, services.started[_VISITOR]
+def _measure_others(
+    folder: Path, customers: int, billing: Engine, support: Engine, now: int
+) -> dict[str, Any]:
+    """What the pages are compared with: the baseline on the same databases, and a tenth of the customers."""
+    baseline = call_in_baseline(measure_databases, str(billing.url), str(support.url), int(now))
+    fewer, home = max(customers // 10, ORIGINALS), folder / "fewer"
+    home.mkdir()
+    with billing_database("sqlite", home) as billing, support_database("sqlite", home) as support:
+        copy_originals(folder / "originals.db", billing, fewer // ORIGINALS)
+        give_each_a_server(billing)
+        with read_transaction(billing) as connection:
+            accounts = sorted(connection.scalars(select(subscriptions.c.account)))
+        tickets.fill(support, fewer, now, accounts)
+        with_fewer = measure_databases(str(billing.url), str(support.url), now)
+    return {"baseline": baseline, "fewer": fewer, "with_fewer": with_fewer}
+
+
+def _measure_services(
+    services: Services, home: Path, support: Engine, billing: Engine | None
+) -> dict[str, Any]:
+    """With `billing` it also measures what `figures_pages.py` compares."""
+    clock, visitor = services.clock, services.started[VISITOR]
     staff, customer = console.new_console(home, clock), portal.new_portal(clock=clock)  # type: ignore[no-untyped-call]
     console.sign_in(staff)
     portal.sign_in(customer, support, f"anna@{visitor.account.lower()}.example")  # type: ignore[no-untyped-call]
@@ -111,38 +136,30 @@ def _measure_services(services: Services, home: Path, support: Engine) -> dict[s
         "budgets": _time_work(update_budgets),
         "no alert": _time_work(services.alerts.dispatch),
     }
-    at_rest = {name: median(_time_page(*page, clock)) for name, page in pages.items()}
+    at_rest = {name: median(time_page(*page, clock, _ROUNDS)) for name, page in pages.items()}
+    times = {}
+    if billing:
+        times = {"at_rest": time_pages(services, staff), "changed": time_changes(services, staff, billing, 0)}
     begun = time.process_time()
     assert staff.get("/reports/csv?by=customer").text.count("\n") > 0.9 * len(services.started)
     csv_s = round(time.process_time() - begun, 1)
-    services.go_down(services.targets[_VISITOR::_DOWN_ONE_IN] or services.targets, _OUTAGE_MINUTES)
+    begin_outage(services)
     work["outage"], work["alerts"] = _time_work(update_budgets), _time_work(services.alerts.dispatch)
     clock.now += 10 * SECOND
     work["outage goes on"] = _time_work(update_budgets)
     work["alerted already"] = _time_work(services.alerts.dispatch)
     console.sign_in(staff)  # hours have passed
-    in_outage = {name: _time_page(*page, clock) for name, page in pages.items()}
+    in_outage = {name: time_page(*page, clock, _ROUNDS) for name, page in pages.items()}
+    if billing:
+        times["outage"] = time_pages(services, staff)
     return {
+        "times": times,
         "at_rest_ms": at_rest,
-        "in_outage_ms": {name: median(times) for name, times in in_outage.items()},
-        "first_ms": {name: times[0] for name, times in in_outage.items()},
+        "in_outage_ms": {name: median(each) for name, each in in_outage.items()},
+        "first_ms": {name: each[0] for name, each in in_outage.items()},
         "csv_s": csv_s,
         "work_ms": work,
     }
-
-
-def _time_page(browser: TestClient, path: str, clock: SetClock) -> list[float]:
-    """For each of some requests, the processor time (ms) of all threads that answer."""
-    times = []
-    for _ in range(_ROUNDS):
-        clock.now += SECOND  # the status service keeps its list of targets for so long
-        with capture_logs() as logged:
-            begun = time.process_time()
-            response = browser.get(path)
-            times.append(round(1_000 * (time.process_time() - begun), 1))
-        assert response.status_code == 200, f"{path}: {response.text}"
-        assert not [one for one in logged if one["event"] == "console.part_missing"], logged
-    return times
 
 
 def _time_work(work: Callable[[], Awaitable[None]]) -> dict[str, int]:
@@ -169,7 +186,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     for key, what in (
         ("at_rest_ms", "The slowest page with {customers:,} customers and {servers}, median"),
         ("in_outage_ms", "The slowest page with {servers} during an outage, median"),
-        ("first_ms", "The slowest first request with {servers}, before billing has cached anything"),
+        ("first_ms", "The slowest first request with {servers} in the outage"),
     ):
         ms, page = max((ms, page) for page, ms in line[key].items())
         found.append(Row(what.format(**line), f"< {_GOAL_MS} ms", f"{ms} ms ({page})", ms < _GOAL_MS))
@@ -189,6 +206,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
         Row("Preparing the report and the budgets after a start", "", prepared, None),
         Row("Renewing the budgets in the outage, and queueing its alerts", "", outage, None),
         Row("The longest that any of this work holds up the page writer", "", f"{held} ms", None),
+        *(compare(line) if line.get("times") else ()),
     ]
 
 

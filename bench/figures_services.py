@@ -207,7 +207,8 @@ class Services:
         worker: Any = SimpleNamespace(partitions={0: partition})
 
         async def answer(request: Request) -> JSONResponse:
-            return JSONResponse(target_states(worker, request.query_params.get("state")))
+            query = request.query_params
+            return JSONResponse(target_states(worker, query.get("state"), query.getlist("target")))
 
         api = new_api("sla")
         add_health(api, list, list, REGISTRY)
