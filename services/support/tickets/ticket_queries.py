@@ -85,7 +85,7 @@ def ticket_at(row: Row[Any], now: int) -> Ticket:
 
 
 class TicketRow:
-    """A row of `tickets` as an `OpenTicket` at `now` (ms), which costs far less than a whole `Ticket`."""
+    """A row of `tickets` as a `GroupedTicket` at `now` (ms), which costs far less than a whole `Ticket`."""
 
     def __init__(self, row: Row[Any], now: int) -> None:
         self.row, self.sla_status, self.resolution = row, _sla_status(row, now), _resolution(row, now)

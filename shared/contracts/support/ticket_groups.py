@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Protocol, TypeVar
 
 
-class OpenTicket(Protocol):
+class GroupedTicket(Protocol):
     """The fields of a `Ticket` that decide its group."""
 
     @property
@@ -21,7 +21,7 @@ class OpenTicket(Protocol):
     def assignee(self) -> str | None: ...
 
 
-T = TypeVar("T", bound=OpenTicket)
+T = TypeVar("T", bound=GroupedTicket)
 
 
 def group_tickets(waiting: Sequence[T], answered: Sequence[T], person: str | None) -> dict[str, list[T]]:
@@ -42,5 +42,5 @@ def group_tickets(waiting: Sequence[T], answered: Sequence[T], person: str | Non
     }
 
 
-def _is_overdue(ticket: OpenTicket) -> bool:
+def _is_overdue(ticket: GroupedTicket) -> bool:
     return ticket.sla_status == "overdue" or ticket.resolution == "missed"
