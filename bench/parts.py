@@ -24,6 +24,7 @@ from bench import (
     outage_import,
     probe,
     restart,
+    sent_invoices,
     shared_server,
     status,
     status_latency,
@@ -153,6 +154,10 @@ def _invoice_day(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield invoice_day.measure(settings, chosen.invoices)
 
 
+def _sent_invoices(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    yield sent_invoices.measure()
+
+
 def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
     yield one_server.measure()
 
@@ -174,6 +179,7 @@ PARTS = {
     "disk": Part(_disk, (disk.rows,)),
     "billing-rest": Part(_billing_rest, (billing_rest.rows,), ("customers",)),
     "invoice-day": Part(_invoice_day, (invoice_day.rows,), ("invoices",)),
+    "sent-invoices": Part(_sent_invoices, (sent_invoices.rows,)),
     "support": Part(_support, (support.rows,), ("tickets",)),
     "intake": Part(_intake, (intake.rows,), ("emails",)),
     "tickets": Part(_tickets, (tickets.rows,)),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import click
 
 from cli.commands.email import print_text_record
@@ -56,6 +58,16 @@ def list_pending_notifications(as_json: bool) -> None:
 def show_sent_email(email: str, as_json: bool) -> None:
     """Show a sent email with its text."""
     print_text_record(SUPPORT.call(GET_SENT_EMAIL, email), as_json)
+
+
+@app.command("attachment")
+@click.argument("email")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.option("--number", type=click.IntRange(1, 1_000), default=1, help="Which one; by default the first.")
+def save_attachment(email: str, file: Path, number: int) -> None:
+    """Save an attachment of an email as it was sent, such as an invoice."""
+    file.write_bytes(SUPPORT.request("GET", f"{GET_SENT_EMAIL.path_to(email)}/attachments/{number}").body)
+    click.echo(f"written: {file}")
 
 
 @app.command("resend")

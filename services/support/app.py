@@ -22,6 +22,7 @@ from services.support.api import build_api
 from services.support.consumer import TOPICS, read_positions, subscribe, wait_for_subscriptions
 from services.support.email.delivery import deliver_emails
 from services.support.email.mailbox import MailboxState
+from services.support.email.packed_emails import pack_emails
 from services.support.email.placeholder_sender import replace_placeholder_sender
 from services.support.gauges import update_gauges, update_poll_gauge
 from services.support.help_desks.polling import poll_help_desks
@@ -126,6 +127,7 @@ async def _run(
         "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
         "certificates": alert_of_certificates(engine, settings, clock),
+        "packing": pack_emails(engine),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges"), settings),
     }
     if settings.imap_host:

@@ -25,6 +25,7 @@ from sqlalchemy import (
     Text,
     UniqueConstraint,
     false,
+    text,
 )
 
 from shared.activity.store import activity_table
@@ -56,7 +57,7 @@ PERSONAL = {
     "notes": ("text",),
     "note_attachments": ("name", "content"),
     "ticket_words": ("words",),
-    "outgoing_emails": ("recipient", "data"),
+    "outgoing_emails": ("recipient", "data", "packed"),
 }
 """Every column that holds personal data, by table."""
 
@@ -406,6 +407,16 @@ desk_polls = Table(
 """Where polling each help desk stands; see `PollStatus`. `retries` are the tickets before the `cursor` that
 failed. `listed_at` is when all organizations were last read, or 0."""
 
+TO_BE_PACKED = (
+    "length(data) BETWEEN 1 AND 1500000 AND purpose <> 'sign-in' AND state IN ('accepted', 'cancelled')"
+)
+"""Larger emails would take much time and memory, for little gain. Links to sign in are not kept."""
+
+
+def _partial_index(name: str, condition: str, *columns: str) -> Index:
+    return Index(name, *columns, sqlite_where=text(condition), postgresql_where=text(condition))
+
+
 outgoing_emails = Table(
     "outgoing_emails",
     metadata,
@@ -428,16 +439,27 @@ outgoing_emails = Table(
     Column("reason", Text),
     Column("return_token", String(40), unique=True),
     author_column(),
+    Column("base", String(300)),
+    Column("series", String(60)),
+    Column("packed", LargeBinary),
+    # An earlier release, which knows only `data`, can neither send a packed email nor erase it by half.
+    CheckConstraint("packed IS NULL OR (data IS NOT NULL AND state <> 'waiting')", name="unpacked_first"),
     CheckConstraint(
         "state IN ('waiting', 'accepted', 'refused', 'bounced', 'cancelled')", name="known_email_state"
     ),
     Index("outgoing_emails_due", "state", "purpose", "next_attempt_at", "id"),
     Index("outgoing_emails_sent", "sent_at", "purpose"),
     Index("outgoing_emails_by_recipient", "recipient", "created_at"),
+    _partial_index("outgoing_emails_by_base", "base IS NOT NULL", "base"),
+    _partial_index("outgoing_emails_bases", "series IS NOT NULL", "series"),
+    _partial_index("outgoing_emails_to_be_packed", TO_BE_PACKED, "state", "purpose", "created_at"),
 )
 """Every email that we send. `data` is the whole email as it goes to our mail relay. `deferred_at` is when the
 relay first asked us to try again later; `return_token` is the part of the return address by which a bounce of
-this email is recognised, NULL if it went out with the address that all share."""
+this email is recognised, NULL if it went out with the address that all share.
+
+Once an email is `packed`, its `data` is empty, and only `read_emails` has it; NULL still means erased. `base`
+is the email that it was compressed against, and a base names its `series` while it has room for more."""
 
 staff = Table(
     "staff",

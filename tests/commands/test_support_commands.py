@@ -13,6 +13,8 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, event
 
 from services.support.api import build_api
+from services.support.email.compose_email import AttachedFile
+from services.support.email.outbox import queue_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support
@@ -28,6 +30,7 @@ from tests.support.helper import (
     store_email,
     support_database,
 )
+from tests.support.outgoing_emails import EMAIL
 
 CONTACT = ("--account", "A-1", "--address", "emilie@example.ch", "--name", "Emilie Dupont")
 
@@ -138,6 +141,16 @@ def test_an_email_that_was_refused_is_sent_again(engine: Engine) -> None:
     assert "attachments" not in shown
     assert "waiting" in garant(f"outbox resend {sent[0]}")
     assert garant_json("outbox pending") == []
+
+
+def test_an_attachment_is_saved_as_it_was_sent(engine: Engine, tmp_path: Path) -> None:
+    files = (AttachedFile("1.pdf", b"%PDF-1"), AttachedFile("2.pdf", b"%PDF-2"))
+    with engine.begin() as connection:
+        queue_email(connection, "invoice/2026-000001", "invoice", replace(EMAIL, attachments=files))
+    command, file = "outbox attachment invoice/2026-000001", tmp_path / "saved.pdf"
+    garant(command, str(file))
+    assert file.read_bytes() == b"%PDF-1"
+    assert "no attachment 3" in refusal(command, str(file), "--number", "3")
 
 
 def test_the_work_list_shows_what_is_due_and_what_waits(engine: Engine) -> None:

@@ -6,6 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from playwright.sync_api import expect
 
 from services.billing.api import build_api
+from services.support.api import build_api as support_api
+from services.support.settings import SupportSettings
 from tests.billing.helper import Billing, billing_database
 from tests.billing.invoices.test_invoice_documents import put
 from tests.billing.invoices.test_undelivered_invoices import NUMBER, posting
@@ -38,4 +40,25 @@ def test_a_bounced_invoice_is_marked_and_sent_again(browser, start_console, tmp_
             expect(page.get_by_text(f"{NUMBER} will be sent to billing@muster.example.")).to_be_visible()
             expect(page.get_by_text("No delivery failures")).to_be_visible()
             assert garant("invoice resend", NUMBER) == f"{NUMBER} will be sent to billing@muster.example\n"
+            page.close()
+
+
+def test_an_invoice_leads_to_the_last_email_with_it(browser, start_console, tmp_path, tmp_path_factory):
+    with billing_database("sqlite", tmp_path) as engine, ThreadPoolExecutor() as thread:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        with (
+            posting(billing, tmp_path_factory.mktemp("support")) as post,
+            serve_api(build_api(engine, post.rules, TOKEN, billing.clock, list, list), "billing"),
+            serve_api(
+                support_api(post.support, SupportSettings(), TOKEN, billing.clock, list, list), "support"
+            ),
+        ):
+            thread.submit(asyncio.run, post.bounce()).result()
+            put(billing, email="billing@muster.example")
+            garant("invoice resend", NUMBER)
+            thread.submit(asyncio.run, post.exchange()).result()
+            page = open_page(browser, start_console(), f"/invoices/{NUMBER}")
+            page.locator("dt:text-is('Emailed') + dd a").click()
+            expect(page.get_by_text("billing@muster.example")).to_be_visible()
+            expect(page.get_by_role("link", name=f"{NUMBER}.pdf")).to_be_visible()
             page.close()

@@ -6,7 +6,6 @@ The fixture gets older every day, so these tests state only what is true at any 
 from __future__ import annotations
 
 import json
-import sqlite3
 from contextlib import closing
 from email import message_from_bytes
 from pathlib import Path
@@ -18,8 +17,10 @@ from kafka.admin import NewTopic
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.old_backup import OldBackup
 from cli.main import app
+from services.support.email.packed_emails import read_emails
+from services.support.tables import SUPPORT_DATABASE
 from shared.contracts.client import BILLING, SUPPORT
-from shared.database import DatabaseUnusable, migrate, open_engine
+from shared.database import DatabaseUnusable, migrate, open_engine, read_transaction
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.topic_admin import TopicMismatch, ensure_topics, open_admin
 from shared.settings import KafkaSettings
@@ -42,9 +43,14 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 def outbox(home: Path) -> dict[str, tuple]:
     """By id: recipient, subject, state and attempts."""
-    with closing(sqlite3.connect(home / "support.db")) as database:
-        rows = database.execute("SELECT id, recipient, data, state, attempts FROM outgoing_emails").fetchall()
-    return {id: (to, message_from_bytes(data or b"")["Subject"], *rest) for id, to, data, *rest in rows}
+    engine = open_engine(f"sqlite:///{home}/support.db", SUPPORT_DATABASE)
+    with read_transaction(engine) as connection:
+        rows = list(read_emails(connection))
+    engine.dispose()
+    return {
+        one.id: (one.recipient, message_from_bytes(one.data or b"")["Subject"], one.state, one.attempts)
+        for one in rows
+    }
 
 
 @pytest.mark.slow

@@ -325,7 +325,7 @@ NOT_PERSONAL = {
     "viewers": "ticket person",
     "participant_choices": "ticket digest author",
     "outgoing_emails": "id purpose account ticket contact notification message_id state reason return_token"
-    " author",
+    " author base series",
     "tickets": "ticket account subscription contact language origin severity kind status response assignee"
     " assigned_by moved_to resolution",
     "ticket_events": "ticket idempotency_key event author",

@@ -13,7 +13,8 @@ from sqlalchemy import Engine, column, inspect, select, table
 
 from services.billing.tables import BILLING_DATABASE
 from services.status.settings import DATABASE as STATUS_DATABASE
-from services.support.tables import SUPPORT_DATABASE
+from services.support.email.packed_emails import pack_next_email, read_emails
+from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from shared.database import DatabaseConfig, migrate, open_engine, wanted_schema
 from tests.databases import KINDS, empty_url
 from tests.upgrade.releases import FIXTURES, RELEASES, ROOT, checksum_migrations, load_dump, unpack
@@ -71,6 +72,22 @@ def test_migrations_keep_every_row_of_a_release(
             assert {version for _, version in versions} == {repr(one) for one in wanted_schema(config)}
         finally:
             engine.dispose()
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_emails_of_a_release_are_packed_and_read_as_before(release: str, tmp_path: Path) -> None:
+    engine = open_engine(f"sqlite:///{unpack(release, 'home', tmp_path)}/support.db", SUPPORT_DATABASE)
+    try:
+        with engine.connect() as connection:
+            before = dict(connection.execute(select(outgoing_emails.c.id, outgoing_emails.c.data)).all())
+        migrate(engine, SUPPORT_DATABASE)
+        assert pack_next_email(engine)
+        while pack_next_email(engine):
+            pass
+        with engine.connect() as connection:
+            assert {row.id: row.data for row in read_emails(connection)} == before
+    finally:
+        engine.dispose()
 
 
 def read_rows(engine: Engine, columns: dict[str, list[str]]) -> Counter[tuple[Any, ...]]:

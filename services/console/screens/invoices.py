@@ -41,6 +41,7 @@ from shared.contracts.billing.invoices import (
 from shared.contracts.billing.subscriptions import GET_SUBSCRIPTION
 from shared.contracts.billing.transfers import LIST_TRANSFERS
 from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.support.notifications import LIST_INVOICE_EMAILS
 from shared.money import format_amount, parse_amount
 from shared.time import parse_instant
 
@@ -256,6 +257,14 @@ def show_invoice(request: StaffRequest, number: str) -> Response:
 def show_pdf(request: StaffRequest, number: str) -> Response:
     """An invoice or credit note as the customer gets it."""
     return pass_on_pdf(request.billing.request("GET", f"{GET_INVOICE.path_to(number)}/pdf"))
+
+
+@SCREEN.get("/{number}/email")
+def show_email(request: StaffRequest, number: str) -> Response:
+    """Leads to the last email with an invoice, which has the PDF as it was sent."""
+    emails = request.support.call(LIST_INVOICE_EMAILS, number=number)
+    last = max(emails, key=lambda one: one.resent_at or 0).id if emails else f"invoice/{number}"
+    return request.redirect(f"/tickets/emails/sent/{quote_path(last)}")
 
 
 @SCREEN.post("/{number}/void", Role.BILLING)

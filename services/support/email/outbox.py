@@ -16,6 +16,7 @@ from services.support.email.attachments import list_attachments
 from services.support.email.bounces import Bounce, new_return_token
 from services.support.email.brand_email import brand_email
 from services.support.email.compose_email import Email, compose_email
+from services.support.email.packed_emails import NO_DATA, read_emails, unpack_dependants, unpack_emails
 from services.support.email.parse_email import parse_email
 from services.support.email.sending_limits import (
     BULK,
@@ -99,15 +100,15 @@ def queue_email(
 
 
 def get_email(connection: Connection, email: str) -> Row[Any]:
-    """The row of an email. Raises NotFound."""
-    row = connection.execute(select(outgoing_emails).where(_columns.id == email)).one_or_none()
-    if row is None:
+    """The row of an email, with the whole email in `data`. Raises NotFound."""
+    rows = list(read_emails(connection, _columns.id == email))
+    if not rows:
         raise NotFound(f"no email {email}; `garant outbox list` lists them")
-    return row
+    return rows[0]
 
 
 def with_text(row: Row[Any]) -> EmailWithText:
-    """The email in a row of `outgoing_emails`, with its text."""
+    """The email in a row from `get_email` or `read_emails`, with its text."""
     parsed = parse_email(row.data[:TEXT_BYTES]) if row.data and row.purpose != SIGN_IN else None
     values = {
         **row._mapping,
@@ -241,12 +242,13 @@ def erase_recipient(connection: Connection, contact: str) -> int:
     """Erase address and text of every email to the contact, and what was reported about it; return how many
     there were. Those that wait are not sent."""
     theirs = (_columns.contact == contact) & (_columns.data.is_not(None) | _columns.recipient.is_not(None))
+    unpack_dependants(connection, theirs)
     connection.execute(
         update(outgoing_emails)
         .where(theirs, _columns.state == "waiting")
         .values(state="cancelled", next_attempt_at=None)
     )
-    erased = update(outgoing_emails).where(theirs).values(recipient=None, data=None, reason=ERASED)
+    erased = update(outgoing_emails).where(theirs).values(recipient=None, reason=ERASED, **NO_DATA)
     return connection.execute(erased).rowcount
 
 
@@ -254,12 +256,13 @@ def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
     """Erase the text of the emails with statements to the accounts, whoever got them: a statement has the
     customer's address, and the subjects of everybody's tickets. Those that wait are not sent."""
     theirs = _columns.account.in_(accounts), _columns.purpose == "statement", _columns.data.is_not(None)
+    unpack_dependants(connection, *theirs)
     connection.execute(
         update(outgoing_emails)
         .where(*theirs, _columns.state == "waiting")
         .values(state="cancelled", next_attempt_at=None, reason=ERASED)
     )
-    connection.execute(update(outgoing_emails).where(*theirs).values(data=None))
+    connection.execute(update(outgoing_emails).where(*theirs).values(NO_DATA))
 
 
 def resend_email(connection: Connection, email: str, clock: Clock) -> None:
@@ -271,6 +274,7 @@ def resend_email(connection: Connection, email: str, clock: Clock) -> None:
             f"email {email} is {row.state}; only a refused or bounced one can be sent again, and only if its "
             "text was not erased"
         )
+    unpack_emails(connection, _columns.id == email)
     changes = {
         "state": "waiting",
         "next_attempt_at": clock(),

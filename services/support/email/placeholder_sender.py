@@ -8,6 +8,7 @@ import re
 from sqlalchemy import Connection, LargeBinary, func, select, update
 
 from services.support.email.outbox import UNDELIVERED
+from services.support.email.packed_emails import unpack_emails
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 
@@ -28,6 +29,7 @@ def replace_placeholder_sender(connection: Connection, address: str) -> None:
         return
     c = outgoing_emails.c
     unsent = c.state.in_(("waiting", *UNDELIVERED)) & c.data.is_not(None)
+    unpack_emails(connection, unsent)  # those that bounced after they were packed
     beginning = func.substr(c.data, 1, _SENDER_WITHIN_BYTES, type_=LargeBinary)
     for id, head in connection.execute(select(c.id, beginning).where(unsent)).all():
         if _SENDER.match(head):

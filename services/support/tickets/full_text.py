@@ -25,7 +25,7 @@ from sqlalchemy import (
     union_all,
 )
 
-from services.support.email.outbox import TEXT_BYTES
+from services.support.email.outbox import TEXT_BYTES, get_email
 from services.support.email.parse_email import parse_email
 from services.support.tables import (
     addresses,
@@ -63,8 +63,9 @@ _TEXTS = union_all(
     select(_newest_emails.subquery()),
     select(notes.c.text, null(), null(), null()).where(notes.c.ticket == _ticket),
 )
-_REPLIES = select(func.substr(outgoing_emails.c.data, 1, TEXT_BYTES)).where(
-    outgoing_emails.c.ticket == _ticket, outgoing_emails.c.purpose == "reply"
+_sent = outgoing_emails.c
+_REPLIES = select(_sent.id, func.substr(_sent.data, 1, TEXT_BYTES)).where(
+    _sent.ticket == _ticket, _sent.purpose == "reply", _sent.data.is_not(None)
 )
 _number = select(tickets.c.number).where(tickets.c.ticket == _ticket).scalar_subquery()
 _DELETE = delete(ticket_words).where(ticket_words.c.number == _number)
@@ -77,7 +78,9 @@ def index_ticket(connection: Connection, ticket: str) -> None:
     which = {"ticket": ticket}
     texts = [ticket, ticket.removeprefix("T-").lstrip("0")]
     texts += [text for row in connection.execute(_TEXTS, which) for text in row if text]
-    texts += [parse_email(data).text for data in connection.execute(_REPLIES, which).scalars() if data]
+    for reply, beginning in connection.execute(_REPLIES, which).all():
+        if data := beginning or get_email(connection, reply).data:  # empty if it is packed
+            texts.append(parse_email(data).text)
     connection.execute(_DELETE, which)
     connection.execute(_INSERT, which | {"words": join_words("\n".join(texts))})
 

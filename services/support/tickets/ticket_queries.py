@@ -7,6 +7,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from services.support.email.outbox import with_text
+from services.support.email.packed_emails import read_emails
 from services.support.inbox.message_queries import with_files
 from services.support.settings import SupportSettings
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events, work_entries
@@ -51,12 +52,7 @@ def read_ticket_details(
         .where(messages.c.ticket == ticket, messages.c.state != "sent-by-us")
         .order_by(messages.c.received_at, messages.c.message)
     )
-    written = (
-        select(outgoing_emails)
-        .where(outgoing_emails.c.ticket == ticket)
-        .order_by(outgoing_emails.c.created_at, outgoing_emails.c.id)
-        .execution_options(yield_per=2)  # each may hold large files: never all of them in memory
-    )
+    written = read_emails(connection, outgoing_emails.c.ticket == ticket)
     values = {
         **_ticket_values(row, now),
         "recipient": people.recipient,
@@ -66,7 +62,7 @@ def read_ticket_details(
         "work": connection.execute(work).all(),
         "events": connection.execute(events).all(),
         "messages": [with_files(connection, email) for email in connection.execute(received).all()],
-        "emails": [with_text(email) for email in connection.execute(written)],
+        "emails": [with_text(email) for email in written],
         "notes": list_notes(connection, ticket),
         "viewers": list_viewers(connection, ticket, now),
     }

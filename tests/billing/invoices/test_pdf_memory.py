@@ -96,6 +96,21 @@ def test_a_pdf_of_another_structure_is_refused(pdf):
         declare_factur_x(pdf)
 
 
+def test_only_a_long_document_is_compressed(kinds):
+    document = kinds["thirty-credits"]
+    assert b"/FlateDecode" not in render_pdf(document)
+    long = render_pdf(structs.replace(document, lines=document.lines * 8))
+    assert b"/FlateDecode" in long
+    assert document.number in PdfReader(BytesIO(long), strict=True).pages[-1].extract_text()
+
+
+def test_the_usual_glyphs_are_in_the_font_and_not_on_the_page(kinds):
+    pdf = render_pdf(kinds["one-line"])
+    assert b"> <0058>" in pdf  # the font's map to Unicode has an X
+    assert "X" not in PdfReader(BytesIO(pdf)).pages[0].extract_text()
+    assert b"/Pattern" not in pdf
+
+
 def test_a_letter_that_only_the_fonts_of_typst_have_is_printed(kinds):
     pdf = render_pdf(structs.replace(kinds["without-qr-bill"], account="A-∀"))
     assert "∀" in PdfReader(BytesIO(pdf)).pages[0].extract_text()

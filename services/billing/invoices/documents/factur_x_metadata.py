@@ -1,12 +1,10 @@
-"""Says in a PDF's XMP metadata that its attachment is a Factur-X invoice, for which Typst has no setting.
-
-It reads only what Typst writes: metadata that is not compressed, and one table of cross-references. The
-libraries that read every PDF do not fit in billing's memory beside Typst.
-"""
+"""Says in a PDF's XMP metadata that its attachment is a Factur-X invoice, for which Typst has no setting."""
 
 from __future__ import annotations
 
 import re
+
+from services.billing.invoices.documents.pdf_objects import UNKNOWN_STRUCTURE, find_objects, replace_bytes
 
 _NAMESPACE = "urn:factur-x:pdfa:CrossIndustryDocument:invoice:1p0#"
 _PROPERTIES = {
@@ -34,13 +32,10 @@ _SCHEMA = (
 )
 """PDF/A allows only properties that it knows, or that the file defines like this."""
 
-_END = re.compile(rb"trailer\s*<<.*>>\s*startxref\s+(?P<table>\d+)\s+%%EOF\s*", re.DOTALL)
-_ENTRY = re.compile(rb"(\d{10}) 00000 n")
 _CATALOG = re.compile(rb"\d+ 0 obj\s*<</Type/Catalog")
 _METADATA = re.compile(
     rb"\d+ 0 obj\s*<</Length (?P<length>\d+)(?P<rest>/Type/Metadata/Subtype/XML>>\s*stream\n)"
 )
-_UNKNOWN = "Typst wrote a PDF of an unknown structure; install the version in uv.lock"
 
 
 def declare_factur_x(pdf: bytes) -> bytes:
@@ -50,40 +45,19 @@ def declare_factur_x(pdf: bytes) -> bytes:
     end = head.end() + int(head["length"])
     xmp = _insert(pdf[head.end() : end], _DESCRIPTION, before=b"</rdf:RDF>")
     xmp = _insert(xmp, _SCHEMA, before=b"</rdf:Bag></pdfaExtension:schemas>")
-    pdf = _replace(pdf, head.start("length"), end, b"%d%b%b" % (len(xmp), head["rest"], xmp))
+    pdf = replace_bytes(pdf, head.start("length"), end, b"%d%b%b" % (len(xmp), head["rest"], xmp))
     place = _find_object(pdf, _CATALOG).end()
-    return _replace(pdf, place, place, b"/PageMode/UseAttachments")
+    return replace_bytes(pdf, place, place, b"/PageMode/UseAttachments")
 
 
 def _insert(xmp: bytes, text: str, before: bytes) -> bytes:
     front, found, rest = xmp.rpartition(before)
     if not found:
-        raise ValueError(_UNKNOWN)
+        raise ValueError(UNKNOWN_STRUCTURE)
     return front + text.encode() + found + rest
 
 
 def _find_object(pdf: bytes, beginning: re.Pattern[bytes]) -> re.Match[bytes]:
-    """Looks only where the table says that objects begin: a customer's name could imitate one."""
-    end = _read_end(pdf)
-    for offset in _ENTRY.findall(pdf, int(end["table"]), end.start()):
-        if found := beginning.match(pdf, int(offset)):
-            return found
-    raise ValueError(_UNKNOWN)
-
-
-def _replace(pdf: bytes, start: int, stop: int, new: bytes) -> bytes:
-    """Replaces a part of an object, and corrects the offsets of what follows."""
-    end, longer = _read_end(pdf), len(new) - (stop - start)
-    table = int(end["table"])
-
-    def move(entry: re.Match[bytes]) -> bytes:
-        return entry[0] if int(entry[1]) < stop else b"%010d 00000 n" % (int(entry[1]) + longer)
-
-    entries = _ENTRY.sub(move, pdf[table : end.start("table")])
-    return b"%b%b%b%b%d\n%%%%EOF" % (pdf[:start], new, pdf[stop:table], entries, table + longer)
-
-
-def _read_end(pdf: bytes) -> re.Match[bytes]:
-    if end := _END.fullmatch(pdf, pdf.rfind(b"\ntrailer") + 1):
-        return end
-    raise ValueError(_UNKNOWN)
+    if found := find_objects(pdf, beginning):
+        return found[0]
+    raise ValueError(UNKNOWN_STRUCTURE)

@@ -207,7 +207,7 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
     creditor, debtor = fit_address(document.seller.address), fit_debtor(document.customer.address)
     code = segno.make_qr(text, error="m", boost_error=False, encoding="utf-8", eci=False)
     return {
-        "code": code.svg_inline(border=0, scale=4, dark="#000"),
+        "code": _draw_qr_code(code),
         "labels": {
             key.removeprefix("qr_"): label
             for key, label in locale.translations.items()
@@ -220,6 +220,13 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         "currency": document.currency,
         "amount": f"{document.total // 100:,}.{document.total % 100:02}".replace(",", " "),
     }
+
+
+def _draw_qr_code(code: segno.QRCode) -> str:
+    """SVG without a margin. It is cut out of one with a margin of ten, in which all coordinates have as many
+    digits: that compresses better."""
+    size, with_margin = len(code.matrix), code.svg_inline(border=10, dark="#000")
+    return f'<svg viewBox="10 10 {size} {size}">{with_margin}</svg>'
 
 
 def address_lines(address: Address) -> list[str]:

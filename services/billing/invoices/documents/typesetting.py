@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from services.billing.invoices.documents.pdf_objects import uncompress_streams
 from shared.contracts.support.profile import Brand
 from shared.profile.colours import readable_shade
 
@@ -63,7 +64,7 @@ def _compile(template: str, inputs: dict[str, str], all_fonts: bool) -> bytes:
         if _malloc_trim is not None:
             _malloc_trim(0)  # glibc would keep the megabytes of the layout
     assert isinstance(pdf, bytes)  # noqa: S101
-    return pdf
+    return uncompress_streams(pdf)
 
 
 @cache

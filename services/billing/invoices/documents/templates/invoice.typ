@@ -1,6 +1,6 @@
 // An invoice or credit note on A4, with the Swiss payment part at the foot of its last page. All texts come
 // from pdf.py; sizes of the payment part are those of the "Style Guide QR-bill" of SIX.
-#import "letterhead.typ": grey, letterhead, margin, running-head, stacked
+#import "letterhead.typ": grey, letterhead, margin, running-head, stacked, usual-glyphs
 #let page-data = json(bytes(sys.inputs.page))
 
 #set document(title: page-data.title, description: page-data.title, author: page-data.seller.address.first())
@@ -10,7 +10,7 @@
   paper: "a4",
   margin: (x: margin, top: 18mm, bottom: 18mm),
   header: running-head(page-data),
-  background: if page-data.sample != "" {
+  background: usual-glyphs + if page-data.sample != "" {
     rotate(-35deg, text(110pt, luma(235), weight: "bold", page-data.sample))
   },
 )

@@ -9,6 +9,15 @@
   })
 }
 
+// Typst numbers a font's glyphs as it meets them, so another name would change all the text after it, and
+// support would have more to store. As the page's background, this gives the usual glyphs the same numbers in
+// every document. A pattern that fills no area is left out of the PDF: only the fonts get the glyphs.
+#let usual-glyphs = place(rect(width: 0pt, height: 0pt, fill: tiling(size: (1pt, 1pt), {
+  set text(ligatures: false)
+  place(text(weight: "bold", "0123456789 .,’\u{a0}"))
+  place("0123456789 .,’\u{a0}'-–−&/:%()·abcdefghijklmnopqrstuvwxyzàâäçèéêôöüABCDEFGHIJKLMNOPQRSTUVWXYZÄÉÖÜ")
+})))
+
 #let stacked(lines) = lines.map(line => [#line]).join(linebreak())
 // Addresses and numbers without blanks break anywhere, instead of running into what stands beside them.
 #let breakable(value) = value.replace(regex("\S{31,}"), word => word.text.clusters().join("\u{200b}"))

@@ -1,11 +1,16 @@
 // A customer's monthly statement on A4. All texts come from statements/pdf.py and statements/sections.py.
-#import "letterhead.typ": grey, letterhead, margin, running-head
+#import "letterhead.typ": grey, letterhead, margin, running-head, usual-glyphs
 #let page-data = json(bytes(sys.inputs.page))
 
 #set document(title: page-data.title, description: page-data.title)
 #set text(font: "Liberation Sans", size: 9.5pt, lang: page-data.language, region: "CH")
 #set par(leading: 0.55em, spacing: 0.9em)
-#set page(paper: "a4", margin: (x: margin, top: 18mm, bottom: 18mm), header: running-head(page-data))
+#set page(
+  paper: "a4",
+  margin: (x: margin, top: 18mm, bottom: 18mm),
+  header: running-head(page-data),
+  background: usual-glyphs,
+)
 #show heading.where(level: 2): set text(12pt)
 #show heading.where(level: 2): set block(above: 8mm, below: 3mm)
 #show heading.where(level: 3): set text(10pt)

@@ -1,0 +1,40 @@
+"""Compresses an email as its difference from another one, and restores it byte for byte.
+
+The result is a Zstandard frame (RFC 8878) with a checksum, whose raw dictionary is the other email. Before
+that, both emails become a MessagePack array in which text alternates with decoded base64, because the same
+file looks different in base64 wherever it has moved. Databases hold this format: never change it.
+"""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode, encodebytes
+
+from msgspec import msgpack
+from zstandard import DICT_TYPE_RAWCONTENT, ZstdCompressionDict, ZstdCompressor, ZstdDecompressor
+
+_LEVEL = 19
+_BASE64_LINES = re.compile(rb"^((?:[A-Za-z0-9+/]{76}\r\n)++)", re.MULTILINE)
+"""Only full lines: whatever they hold, they encode back to the same characters."""
+
+
+def compress_email(email: bytes, base: bytes | None = None) -> bytes:
+    """Any bytes, compressed. `base` is an email that was compressed without one; the result holds nothing of
+    it that `email` does not hold, too."""
+    parts = _BASE64_LINES.split(email)
+    parts[1::2] = map(b64decode, parts[1::2])
+    compressor = ZstdCompressor(_LEVEL, _make_dictionary(base), write_checksum=True)
+    return compressor.compress(msgpack.encode(parts))
+
+
+def decompress_email(compressed: bytes, base: bytes | None = None) -> bytes:
+    """Undoes `compress_email`. Raises ZstdError if the bytes are damaged, or `base` is another one."""
+    parts = msgpack.decode(ZstdDecompressor(_make_dictionary(base)).decompress(compressed), type=list[bytes])
+    parts[1::2] = (encodebytes(one).replace(b"\n", b"\r\n") for one in parts[1::2])
+    return b"".join(parts)
+
+
+def _make_dictionary(base: bytes | None) -> ZstdCompressionDict | None:
+    if base is None:
+        return None
+    return ZstdCompressionDict(ZstdDecompressor().decompress(base), DICT_TYPE_RAWCONTENT)
