@@ -12,6 +12,9 @@ from shared.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
 from shared.events.codec import decode_entry_with_event
 from shared.money import format_amount
 
+_CORRECTED, _IMPORTED = "Corrected by a person", "Imported from a former monitor"
+_HELD = "Not counted: the file ends while these wait for the rest of an import"
+
 
 class CreditTotals:
     """Applies journal entries to `projection`, and keeps what people want to know of the result."""
@@ -19,7 +22,8 @@ class CreditTotals:
     def __init__(self, projection: SlaProjection) -> None:
         self._projection = projection
         self._results = Results()
-        self._corrections: list[DowntimeCorrected] = []
+        self._corrections: dict[int, DowntimeCorrected] = {}
+        """By the offset of their entry."""
         self.rejections: list[str] = []
         """Why events were rejected."""
 
@@ -32,7 +36,7 @@ class CreditTotals:
             if isinstance(event, EventRejected):
                 self.rejections.append(f"event {offset + 1}: {event.reason}")
         if is_accepted and entry is not None and isinstance(entry.event, DowntimeCorrected):
-            self._corrections.append(entry.event)
+            self._corrections[offset] = entry.event
 
     def describe(self) -> str:
         """The total of each credit, their sum in each currency, and the times that no probe has measured."""
@@ -47,8 +51,13 @@ class CreditTotals:
         credits = sorted(self._results.credits.values(), key=lambda one: (one.subscription, one.period))
         yield f"Credits as of {format_local_time(history.recorded_at, zone)}{'' if credits else ': none'}"
         yield from describe_credits(credits)
-        for imported, heading in (False, "Corrected by a person"), (True, "Imported from a former monitor"):
-            if corrections := [one for one in self._corrections if one.imported is imported]:
+        listed: dict[str, list[DowntimeCorrected]] = {_CORRECTED: [], _IMPORTED: [], _HELD: []}
+        for offset, one in self._corrections.items():
+            listed[_HELD if history.is_held(offset) else _IMPORTED if one.imported else _CORRECTED].append(
+                one
+            )
+        for heading, corrections in listed.items():
+            if corrections:
                 yield f"\n{heading}"
                 yield from _columns((one.target, one.state, _span(one, zone)) for one in corrections)
 

@@ -231,7 +231,7 @@ def _corrections(console: Console, found: Explanation) -> None:
     if imported := [one for one in found.corrections if one.imported]:
         _heading(console, "Imported from a former monitor (up except for the outages)")
         shown = sorted(imported, key=lambda one: one.starts_at - one.ends_at)[:_IMPORTED_MOST]
-        for one in sorted(shown, key=imported.index):
+        for one in sorted(shown, key=lambda one: one.starts_at):
             span = _span(one.starts_at, one.ends_at, found.zone)
             _lines(
                 console, [f"{one.target} {one.state}: {span}", *([f"  {one.reason}"] if one.reason else [])]

@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from cli.audit.credit_totals import CreditTotals
 from services.sla.audit.credit_proof import explain_from_checkpoints
 from services.sla.audit.credit_revisions import replay_records
 from services.sla.audit.evidence.replay_file import make_evidence
@@ -11,12 +12,14 @@ from services.sla.audit.late_facts.facts import Facts
 from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.checkpoints import store
 from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
 from shared.time import MINUTE, SECOND
 from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import record
 from tests.audit.test_evidence import Entries, facts_in
 from tests.sla.projections.test_held_corrections import DOWN_A, DOWN_B, UP_A, UP_B, customer, wait
-from tests.sla.story import changed, in_batch, observed, started
+from tests.sla.story import changed, corrected, in_batch, observed, started
 
 OUTAGE = "S-1/outage/2026-11-09T23:00:00.000Z"
 BATCH = in_batch(UP_A, UP_B, DOWN_A, DOWN_B, replace(DOWN_B, target="secret"))
@@ -63,6 +66,24 @@ def test_evidence_is_true_at_every_entry_only_grows_and_says_nothing_of_the_batc
     assert (files[-1].content.count(b"DowntimeCorrected"), b"batch" in files[-1].content) == (4, False)
     for earlier in (list(facts_in(one.content)) for one in files):
         assert earlier == last[: len(earlier)]
+
+
+def test_a_revision_names_the_correction_that_waited_with_the_import():
+    first, last = in_batch(UP_A, UP_B)
+    by_person = corrected("2026-11-10 00:00", "2026-11-12 00:00", "down", target="a")
+    records = records_of(imported([first, by_person, last]))
+    revisions = credits(records)[OUTAGE]
+    (line,) = explain_credit(revisions, replay_records(records, revisions)).revisions
+    assert line.cause.endswith("; correction by staff-7: checked by hand")
+
+
+def test_the_totals_of_a_file_say_which_corrections_are_still_held():
+    story, totals = customer(), CreditTotals(SlaProjection(History()))
+    story.record(*BATCH[:3])
+    for one in records_of(story):
+        totals.apply(one.offset, one.value, None)
+    assert "Imported" not in totals.describe()
+    assert totals.describe().partition("Not counted")[2].count(" to ") == 3
 
 
 def late_imports(story):

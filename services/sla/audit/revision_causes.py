@@ -71,7 +71,8 @@ def _find_batch(
     view: SubscriptionView, replay: ReplayedCredit, offset: int
 ) -> list[events.DowntimeCorrected]:
     """The subscription's part of the batch that took effect at the entry `offset`, if one did: that entry is
-    the batch's last correction, which may be about any target, or the end of the wait for it."""
+    the batch's last correction, which may be about any target, or the end of the wait for it. Before it come
+    the other corrections of that time, which may have waited with it."""
     cause = replay.causes[offset]
     if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
         return []
@@ -79,20 +80,24 @@ def _find_batch(
         (one.offset, one.recorded_at, one.event)
         for target in all_targets(view.subscription)
         for one in replay.target_events.get(target, ())
-        if isinstance(one.event, events.DowntimeCorrected) and one.event.batch and one.offset <= offset
+        if isinstance(one.event, events.DowntimeCorrected) and one.offset <= offset
     )
-    if not own or own[-1][1] < cause.recorded_at - DAY:
+    batched = [one for one in own if one[2].batch]
+    if not batched or batched[-1][1] < cause.recorded_at - DAY:
         return []
-    return [event for _, _, event in own if event.batch == own[-1][2].batch]
+    batch = [one for one in batched if one[2].batch == batched[-1][2].batch]
+    meanwhile = [one for one in own if one[0] > batch[0][0] and not one[2].batch]
+    return [event for _, _, event in (*meanwhile, *batch)]
 
 
 def _describe_batch(batch: Sequence[events.DowntimeCorrected], start: int, end: int) -> str:
-    """Names the import, and its outages between `start` and `end` (ms)."""
-    down = (one for one in batch if one.state == "down" and one.starts_at <= end and start <= one.ends_at)
-    outages = sorted({(one.starts_at, one.target) for one in down})
+    """Names the import with its outages between `start` and `end` (ms), and the other corrections there."""
+    inside = [one for one in batch if one.starts_at <= end and start <= one.ends_at]
+    outages = sorted({(one.starts_at, one.target) for one in inside if one.batch and one.state == "down"})
+    others = "".join(f"; {_describe_cause(one)}" for one in inside if not one.batch)
     named = ", ".join(f"{target} down from {format_instant(at)}" for at, target in outages[:_MOST_OUTAGES])
     more = f" and {len(outages) - _MOST_OUTAGES} more" if len(outages) > _MOST_OUTAGES else ""
-    return f"import by {batch[-1].author}: {named or 'no new outage in this time'}{more}"
+    return f"import by {batch[-1].author}: {named or 'no new outage in this time'}{more}{others}"
 
 
 _CAP_REASONS = {
