@@ -65,7 +65,7 @@ def show_sent_email(email: str, as_json: bool) -> None:
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.option("--number", type=click.IntRange(1, 1_000), default=1, help="Which one; by default the first.")
 def save_attachment(email: str, file: Path, number: int) -> None:
-    """Save an attachment of an email as it was sent, such as an invoice."""
+    """Save an email's attachment, such as an invoice, as it was sent."""
     file.write_bytes(SUPPORT.request("GET", f"{GET_SENT_EMAIL.path_to(email)}/attachments/{number}").body)
     click.echo(f"written: {file}")
 

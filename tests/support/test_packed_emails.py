@@ -238,3 +238,14 @@ def test_an_invoice_with_a_logo_takes_a_few_kilobytes(engine, clock):
     sizes = [size for id, size in stored(engine, func.length(c.packed)).items() if bases[id]]
     assert len(sizes) == 8  # each of four languages has a base
     assert sum(sizes) / len(sizes) < 4_200
+
+
+def test_a_damaged_base_does_not_hold_up_later_emails(engine):
+    send(engine, "anna")
+    pack(engine)
+    later = send(engine, "bert")["bert"]
+    change(engine, c.id == "anna", packed=b"damaged")
+    pack(engine)
+    assert stored(engine, c.base) == {"anna": None, "bert": None}
+    with read_transaction(engine) as connection:
+        assert outbox.get_email(connection, "bert").data == later

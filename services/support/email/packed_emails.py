@@ -81,7 +81,11 @@ def pack_next_email(engine: Engine) -> bool:
         series = f"{email.purpose}/{language[1].decode() if language else ''}"
         last = connection.execute(select(_c.id, _c.packed).where(_c.series == series).limit(1)).first()
         base_id, base = last if last and _has_room(connection, *last) else (None, None)
-    packed = compress_email(email.data, base)
+    try:
+        packed = compress_email(email.data, base)
+    except ZstdError:  # a damaged base must not hold up all later emails
+        log.error("support.packing.damaged", email=base_id)
+        packed, base_id, base = compress_email(email.data), None, None
     if decompress_email(packed, base) != email.data:
         raise ZstdError("the email does not come back as it was")
     as_read = [and_(_c.id == email.id, _c.data == email.data, text(TO_BE_PACKED))]
