@@ -10,12 +10,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from services.sla.checkpoints.store import (
-    CATALOG_KEY,
     PIECE_PREFIX,
     Catalog,
     CheckpointReader,
     CheckpointStore,
     encode_catalog,
+    is_catalog,
 )
 from shared.topics import SLA_STATE
 
@@ -30,7 +30,7 @@ def replace_catalog(
     while True:
         end = reader.present_end(SLA_STATE, partition)
         records = reader.read(SLA_STATE, partition, start, end)
-        if any(one.key == CATALOG_KEY and one.value not in harmless for one in records):
+        if any(is_catalog(one) and one.value not in harmless for one in records):
             return False
         if start == end and store.save_catalog(new, only_at=end):
             return True

@@ -167,7 +167,7 @@ class CheckpointReader:
         first, end, span = self.state_start(partition), self.end(SLA_STATE, partition), 1
         while end > first and self.end(JOURNAL, partition) >= INTERVAL:
             start = max(end - span, first)
-            if found := list(filter(_is_catalog, self.read(SLA_STATE, partition, start, end))):
+            if found := list(filter(is_catalog, self.read(SLA_STATE, partition, start, end))):
                 value = found[-1].value or b""
                 if sha256(value[_DIGEST_BYTES:]).digest() != value[:_DIGEST_BYTES]:
                     raise CheckpointUnusable("the catalog of checkpoints is damaged")
@@ -217,7 +217,8 @@ class CheckpointReader:
         return None, {}
 
 
-def _is_catalog(record: Record) -> bool:
+def is_catalog(record: Record) -> bool:
+    """Whether a record is a catalog that counts."""
     return record.key == CATALOG_KEY and record.headers.get(_ONLY_AT) in (None, str(record.offset))
 
 
