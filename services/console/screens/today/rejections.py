@@ -43,17 +43,10 @@ _REMEDIES = {
 _OTHERWISE = Remedy("system", None, Role.OPERATIONS)
 
 
-def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRemedy]:
-    """The oldest open rejections that this person can act on. Raises RequestRefused."""
-    with Batch(request, request.support) as support:
-        wait = ask_for_rejections(request, support, limit)
-    return wait()
-
-
 def ask_for_rejections(
     request: RequestContext, support: Batch, limit: int
 ) -> Callable[[], list[RejectionWithRemedy]]:
-    """`read_rejections` as part of a batch. An older support service keeps none."""
+    """Asks for the oldest open rejections that this person can act on. An older support service has none."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]
