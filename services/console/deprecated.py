@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast
 
-from services.console.lookups.batch import Batch
 from services.console.lookups.budgets import Shape, fetch_budgets
 from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.lists import read_list, read_with_account
 from services.console.screens.terms.controls import CONTROLS
-from services.console.screens.today.rejections import RejectionWithRemedy, ask_for_rejections
-from services.console.staff.request import RequestContext
 from services.console.staff.task import call_if_offered
 from shared.contracts.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS, LIST_OWN_INVOICES
-from shared.contracts.client import ServiceAway, ServiceClient
+from shared.contracts.client import ServiceClient
 from shared.contracts.endpoint import Endpoint
 
 Row = Mapping[str, Any]
@@ -29,16 +26,6 @@ def list_used_options(fields: Mapping[str, str]) -> set[str]:
 def get_if_offered(service: ServiceClient, path: str, **query: Any) -> Any:
     """`call_if_offered` for a path, with the answer as JSON."""
     return call_if_offered(service, _untyped(path), **query)
-
-
-def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRemedy]:
-    """`ask_for_rejections` by itself. Raises RequestRefused."""
-    with Batch(request, request.support) as support:
-        wait = ask_for_rejections(request, support, limit)
-    rejections, name = wait(), request.support.name
-    if name in request.away:
-        raise ServiceAway(f"{name} does not answer", name)
-    return rejections
 
 
 def ask_billing(request: CustomerContext, *path: str, **query: Any) -> tuple[Any, Any]:

@@ -464,7 +464,6 @@ NAMES: dict[str, dict[str, str]] = {
         "services.console.screens.today.today": "resolve_rejection show skip_step",
         "services.console.staff.task": "Task",
     },
-    "services.console.screens.today.rejections": {"services.console.deprecated": "read_rejections"},
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},

@@ -10,6 +10,7 @@ from msgspec import Struct
 from services.console.access.people import Role
 from services.console.lookups.batch import Batch
 from services.console.staff.request import RequestContext
+from shared.contracts.client import ServiceAway
 from shared.contracts.reading import read
 from shared.contracts.support.rejections import LIST_REJECTIONS, Rejection
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
@@ -43,10 +44,20 @@ _REMEDIES = {
 _OTHERWISE = Remedy("system", None, Role.OPERATIONS)
 
 
+def read_rejections(request: RequestContext, limit: int) -> list[RejectionWithRemedy]:
+    """The oldest open rejections that this person can act on. Raises RequestRefused."""
+    with Batch(request, request.support) as support:
+        wait = ask_for_rejections(request, support, limit)
+    rejections, name = wait(), request.support.name
+    if name in request.away:
+        raise ServiceAway(f"{name} does not answer", name)
+    return rejections
+
+
 def ask_for_rejections(
     request: RequestContext, support: Batch, limit: int
 ) -> Callable[[], list[RejectionWithRemedy]]:
-    """Asks for the oldest open rejections that this person can act on. An older support service has none."""
+    """`read_rejections` as part of a batch. An older support service keeps none."""
     topics: list[str | None] = [topic for topic, one in _REMEDIES.items() if request.person.has(one.role)]
     if request.person.has(Role.OPERATIONS):
         topics = [None]

@@ -42,6 +42,6 @@ def serve_terms(folder, subscriptions=None, empty_lists=()):
             engine, TOKEN, wall_clock, lambda: projection.config, AddressRules(), list, list, [routes]
         )
         for path in empty_lists:
-            api.get(path)(lambda: [])
+            api.get(path, response_model=list[object])(lambda: [])
         with serve_api(api, "status"):
             yield published
