@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import time
+from collections.abc import Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,6 +35,21 @@ def compile_source(checkout: Path, folder: Path) -> None:
     """Replays nothing, so that no measured replay pays for compiling its source into `folder`."""
     (empty := folder / "empty").touch()
     measure_cost(checkout, empty, folder)
+
+
+@contextmanager
+def replay_together(checkouts: Sequence[Path], file: Path, folder: Path) -> Iterator[list[Future[Cost]]]:
+    """Replays `file` with all checkouts at once. On Linux they and the caller take turns on one core, so that
+    a machine whose speed drifts slows them all alike."""
+    cores = os.sched_getaffinity(0) if sys.platform == "linux" else set()
+    if cores:
+        os.sched_setaffinity(0, {min(cores)})
+    try:
+        with ThreadPoolExecutor(len(checkouts)) as threads:
+            yield [threads.submit(measure_cost, checkout, file, folder) for checkout in checkouts]
+    finally:
+        if cores:
+            os.sched_setaffinity(0, cores)
 
 
 def measure_cost(checkout: Path, file: Path, folder: Path) -> Cost:

@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 
 from bench.baseline import BASELINE, NO_BASELINE, ROOT, unpack_commit
-from bench.replay_cost import compile_source, measure_cost
+from bench.replay_cost import compile_source, measure_cost, replay_together
 from bench.row import Row
 from shared import events
 from shared.events.codec import encode
@@ -80,13 +80,14 @@ def measure(subscriptions: int = 1_000, rounds: int = 3) -> dict[str, Any]:
 def measure_beside_baseline(subscriptions: int = 100_000) -> dict[str, Any]:
     """One replay with this checkout, and one with the baseline where the repository has it."""
     with tempfile.TemporaryDirectory() as name:
-        folder, checkouts, costs = Path(name), {"now": ROOT}, {}
+        folder, checkouts = Path(name), {"now": ROOT}
         _write(folder / "year", subscriptions)
         if unpack_commit(BASELINE, folder / "baseline"):
             checkouts["baseline"] = folder / "baseline"
-        for run, checkout in checkouts.items():
+        for checkout in checkouts.values():
             compile_source(checkout, folder)
-            costs[run] = measure_cost(checkout, folder / "year", folder)
+        with replay_together([*checkouts.values()], folder / "year", folder) as running:
+            costs = {run: each.result() for run, each in zip(checkouts, running, strict=True)}
     assert len({each.digest for each in costs.values()}) == 1, f"the same year has other digests: {costs}"
     return {
         "part": "shared server beside the baseline",

@@ -22,13 +22,13 @@ from functools import lru_cache, partial
 from hashlib import sha256
 from itertools import groupby
 from pathlib import Path
-from statistics import median
+from statistics import mean, median
 from typing import Any, NamedTuple
 
 import msgspec
 
 from bench.baseline import BASELINE, ROOT, unpack_commit
-from bench.replay_cost import compile_source, measure_cost
+from bench.replay_cost import compile_source, measure_cost, replay_together
 from bench.row import Row
 from services.sla.projections.deadlines import ResponseTerms
 from services.sla.projections.history import History
@@ -297,9 +297,9 @@ def measure(years: int) -> Iterator[dict[str, Any]]:
         }
 
 
-def measure_replay(rounds: int = 5) -> dict[str, Any]:
+def measure_replay(rounds: int = 3) -> dict[str, Any]:
     """What `garant replay` takes for a year, here and in the baseline, and the floor: the medians of so many
-    `rounds`, in turn."""
+    `rounds`. In each they run at the same time, and the floor is repeated until a replay ends."""
     with tempfile.TemporaryDirectory() as name:
         folder, checkouts = Path(name), [ROOT]
         file = folder / "year.jsonl"
@@ -311,10 +311,14 @@ def measure_replay(rounds: int = 5) -> dict[str, Any]:
             checkouts.append(folder / "baseline")
         for checkout in checkouts:
             compile_source(checkout, folder)
-        floors, costs = [], []
+        floors, costs, alone = [], [], measure_cost(ROOT, file, folder)
         for _ in range(rounds):
-            floors.append(_floor_s(file))
-            costs.append([measure_cost(checkout, file, folder) for checkout in checkouts])
+            with replay_together(checkouts, file, folder) as running:
+                repeated = [_floor_s(file)]
+                while not any(each.done() for each in running):
+                    repeated.append(_floor_s(file))
+                floors.append(mean(repeated))
+                costs.append([each.result() for each in running])
     digests = {each.digest for both in costs for each in both}
     assert digests == {DIGEST}, f"the year has another digest: {digests}"
     cpu_s, *baseline_s = (median(each.cpu_s for each in runs) for runs in zip(*costs, strict=True))
@@ -322,7 +326,7 @@ def measure_replay(rounds: int = 5) -> dict[str, Any]:
     return {
         "part": "replay",
         "events": events_in_year,
-        "wall_s": round(median(both[0].wall_s for both in costs), 1),
+        "wall_s": round(alone.wall_s, 1),
         "cpu_s": round(cpu_s, 2),
         "floor_s": round(floor_s, 2),
         "times_floor": round(cpu_s / floor_s, 2),
