@@ -3,10 +3,14 @@ client."""
 
 from __future__ import annotations
 
+import sys
+from contextlib import nullcontext
 from importlib import import_module
 from typing import Any
 
 import click
+
+from shared.runtime.rare_collections import rare_collections
 
 _WITHOUT_LOGS = ("cli.commands.", "cli.audit.replay:")
 """Setting up logs takes longer than the rest of a start. These have nothing to log, or do it themselves."""
@@ -15,11 +19,12 @@ _WITHOUT_LOGS = ("cli.commands.", "cli.audit.replay:")
 def load_command(source: str) -> click.Command:
     """Imports the command at `source` ("module:name"), and sets up logs if it needs them."""
     module, _, name = source.partition(":")
-    if not source.startswith(_WITHOUT_LOGS):
-        from shared.runtime import logs
+    with nullcontext() if module in sys.modules else rare_collections():
+        if not source.startswith(_WITHOUT_LOGS):
+            from shared.runtime import logs
 
-        logs.configure()
-    command: click.Command = getattr(import_module(module), name)
+            logs.configure()
+        command: click.Command = getattr(import_module(module), name)
     return command
 
 

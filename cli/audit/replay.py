@@ -5,13 +5,12 @@ It runs the service's own code, so the result is the same as in the service, byt
 
 from __future__ import annotations
 
-import gc
 import re
 import shutil
 import sys
 from collections import deque
 from collections.abc import Container, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from io import FileIO
 from itertools import islice
@@ -42,6 +41,7 @@ from shared.events.codec import (
     encode_entry,
     line_as_entry,
 )
+from shared.runtime.rare_collections import rare_collections
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 
@@ -51,7 +51,6 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
-_OBJECTS_PER_COLLECTION = 100_000
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 _Entry = tuple[bytes, DecodedEntry | None, bool | None]
@@ -141,7 +140,7 @@ def _replay_file(
     lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_totals: bool, with_late: bool
 ) -> None:
     projection, facts = SlaProjection(History()), Facts() if with_late else None
-    with _rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
+    with rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
         if as_totals:
@@ -163,18 +162,6 @@ def _replay_file(
     out.flush()
     progress.print_summary({0: projection.history.digest})
     print_late_facts([(late, projection.history.terms.zone)], None, err=not as_totals)
-
-
-@contextmanager
-def _rare_collections() -> Iterator[None]:
-    """A replay's state grows and has few cycles: the garbage collector would walk it again and again."""
-    thresholds = gc.get_threshold()
-    gc.set_threshold(_OBJECTS_PER_COLLECTION)
-    try:
-        yield
-    finally:
-        gc.freeze()  # or it would do so now, and once more when the process ends
-        gc.set_threshold(*thresholds)
 
 
 def count_lines(file: Path) -> int:
