@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import cache
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -18,6 +19,7 @@ from sqlalchemy import (
     Engine,
     LargeBinary,
     MetaData,
+    Select,
     Table,
     delete,
     func,
@@ -66,13 +68,15 @@ def judge_records(records: Iterable[TermsRecord]) -> TermsVersions:
 _judged: WeakKeyDictionary[Engine, tuple[tuple[int, ...], TermsVersions]] = WeakKeyDictionary()
 
 
+@cache
+def _mark_query(table: Table) -> Select[int, int, int]:
+    return select(func.count(), func.sum(table.c.offset), func.sum(table.c.appended_at))
+
+
 def read_accepted_terms(connection: Connection, table: Table) -> TermsVersions:
     """The accepted terms as they are promised, which the caller must not change. It takes one small query
     while the table stays the same."""
-    c = table.c
-    count, offsets, times = connection.execute(
-        select(func.count(), func.sum(c.offset), func.sum(c.appended_at))
-    ).one()
+    count, offsets, times = connection.execute(_mark_query(table)).one()
     known = _judged.get(connection.engine)
     if known is None or known[0] != (count, offsets or 0, times or 0):
         records = read_records(connection, table)

@@ -24,6 +24,17 @@ from shared.choices import CreditStatus
 from shared.errors import NotFound
 from shared.terms.credit_periods import split_credit_id
 
+_entry, _earlier = ledger_entries.c, ledger_entries.alias().c
+_HAS_EARLIER = select(_earlier.sequence).where(
+    _earlier.subscription == _entry.subscription,
+    _earlier.credit == _entry.credit,
+    _earlier.sequence < _entry.sequence,
+)
+_FIRST_ENTRIES = select(_entry.sequence, _entry.subscription).where(
+    _entry.revision.is_not(None), ~_HAS_EARLIER.exists()
+)
+"""A credit's first entry has its number, so a search ends as soon as the page is full."""
+
 
 def find_credits(
     connection: Connection,
@@ -37,12 +48,7 @@ def find_credits(
     """The credits that meet all conditions, the newest first. `search` is a part of an account, of its
     customer's name or of a credit's id; with `before` only those with lower numbers are found. What has
     expired depends on the local date `today`."""
-    c, earlier = ledger_entries.c, ledger_entries.alias().c
-    has_earlier = select(earlier.sequence).where(
-        earlier.subscription == c.subscription, earlier.credit == c.credit, earlier.sequence < c.sequence
-    )
-    # A credit's first entry has its number, so the search ends as soon as the page is full.
-    query = select(c.sequence, c.subscription).where(c.revision.is_not(None), ~has_earlier.exists())
+    c, query = ledger_entries.c, _FIRST_ENTRIES
     if account is not None:
         query = query.where(c.account == account)
     if search:

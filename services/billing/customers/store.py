@@ -9,7 +9,7 @@ from datetime import date
 from typing import NamedTuple
 
 from pydantic import ValidationError
-from sqlalchemy import ColumnElement, Connection, Row, delete, select
+from sqlalchemy import ColumnElement, Connection, Row, bindparam, delete, select
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, check_taxable, iso_country
 from services.billing.customers.seller.store import current_seller
@@ -47,10 +47,19 @@ def _row(account: str, details: Customer, clock: Clock) -> dict[str, object]:
     }
 
 
+_DETAILS = select(customers.c.account, customers.c.details)
+_DETAILS_AMONG = _DETAILS.where(customers.c.account.in_(bindparam("accounts", expanding=True)))
+
+
+def _read_details(connection: Connection, accounts: list[str]) -> dict[str, str]:
+    """The billing details of `accounts` as JSON; of all where these are too many to name."""
+    query = _DETAILS_AMONG if len(accounts) <= MAX_IN_QUERY else _DETAILS
+    return dict(connection.execute(query, {"accounts": accounts}).all())
+
+
 def read_customer(connection: Connection, account: str) -> Customer:
     """The billing details of an account. Raises NotFound."""
-    details = connection.execute(select(customers.c.details).where(customers.c.account == account))
-    text = details.scalar_one_or_none()
+    text = _read_details(connection, [account]).get(account)
     if text is None:
         raise NotFound(f"no billing details of {account}; add them with `garant customer put {account}`")
     return Customer.model_validate_json(text)
@@ -114,10 +123,7 @@ def find_parties(
         return dict.fromkeys(accounts, problem)
     if seller is None or not accounts:
         return {}
-    query = select(customers.c.account, customers.c.details)
-    if len(accounts) <= MAX_IN_QUERY:
-        query = query.where(customers.c.account.in_([account for account, _ in accounts]))
-    details = dict(connection.execute(query).all())
+    details = _read_details(connection, [account for account, _ in accounts])
     return {key: _check_parties(rules, seller, *key, details.get(key[0]), issued_on) for key in accounts}
 
 

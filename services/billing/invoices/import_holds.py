@@ -8,13 +8,23 @@ from datetime import date
 from itertools import takewhile
 
 from msgspec import Struct
-from sqlalchemy import Connection, exists, func, select
+from sqlalchemy import Connection, bindparam, exists, func, select
 
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)
 """The condition for holds on which nobody has decided. A restore's hold takes the place of an import's."""
+_hold, _issued = import_holds.c, invoices.c
+_LAST_INVOICED = select(func.max(_issued.term_start)).where(
+    _issued.subscription == _hold.subscription,
+    _issued.term_start <= _hold.imported_on,
+    _issued.term_start < _issued.term_end,
+)
+_HOLDS = select(
+    _hold.subscription, _hold.imported_on, _hold.decision, _LAST_INVOICED.scalar_subquery(), IS_WAITING
+)
+_HOLDS_AMONG = _HOLDS.where(_hold.subscription.in_(bindparam("ids", expanding=True)))
 
 
 class ImportHold(Struct, frozen=True):
@@ -38,14 +48,7 @@ class ImportHold(Struct, frozen=True):
 
 def read_holds(connection: Connection, ids: Collection[str] | None = None) -> dict[str, ImportHold]:
     """The holds of all subscriptions, or of those among `ids`, whether decided or not."""
-    c, issued = import_holds.c, invoices.c
-    last_invoiced = select(func.max(issued.term_start)).where(
-        issued.subscription == c.subscription,
-        issued.term_start <= c.imported_on,
-        issued.term_start < issued.term_end,
-    )
-    query = select(c.subscription, c.imported_on, c.decision, last_invoiced.scalar_subquery(), IS_WAITING)
-    rows = connection.execute(query if ids is None else query.where(c.subscription.in_(ids)))
+    rows = connection.execute(_HOLDS if ids is None else _HOLDS_AMONG, {"ids": list(ids or ())})
     return {id: ImportHold(*values) for id, *values in rows}
 
 

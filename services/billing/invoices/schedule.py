@@ -17,7 +17,7 @@ from heapq import nsmallest
 from itertools import takewhile
 
 from msgspec import Struct, structs
-from sqlalchemy import Connection, func, or_, select, union
+from sqlalchemy import Connection, bindparam, func, or_, select, union
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import find_parties
@@ -63,6 +63,18 @@ _cancelled_terms = (
 )
 """The terms whose last invoice was voided because the subscription was to end before them. Where it runs on
 after all, they are invoiced again."""
+_TERM_QUERIES = (
+    select(invoices.c.subscription, func.max(invoices.c.term_start))
+    .where(~IS_FINAL)
+    .group_by(invoices.c.subscription),
+    select(invoice_starts.c.subscription, invoice_starts.c.invoice_from).order_by(invoice_starts.c.sequence),
+    _cancelled_terms,
+)
+"""For each subscription its last invoiced term, from when it is invoiced, and its cancelled terms."""
+_TERM_QUERIES_AMONG = tuple(
+    one.where(one.selected_columns.subscription.in_(bindparam("ids", expanding=True)))
+    for one in _TERM_QUERIES
+)
 
 _Pages = Iterable[Mapping[str, Subscription]]
 _Uninvoiced = tuple[Subscription, list[Term], FinalInvoice | None]
@@ -294,18 +306,14 @@ def read_uninvoiced_terms(
     connection: Connection, chosen: Mapping[str, Subscription]
 ) -> dict[str, Iterator[Term]]:
     """The terms of each subscription that are to be invoiced, oldest first; endless where it has no end."""
-    c, starts = invoices.c, invoice_starts.c
-    last_invoiced = select(c.subscription, func.max(c.term_start)).where(~IS_FINAL).group_by(c.subscription)
-    invoice_from = select(starts.subscription, starts.invoice_from).order_by(starts.sequence)
-    cancelled_terms, ids = _cancelled_terms, list(chosen) if len(chosen) <= MAX_IN_QUERY else None
-    if ids is not None:
-        last_invoiced = last_invoiced.where(c.subscription.in_(ids))
-        invoice_from = invoice_from.where(starts.subscription.in_(ids))
-        cancelled_terms = cancelled_terms.where(c.subscription.in_(ids))
-    last = dict(connection.execute(last_invoiced).all())
-    first = dict(connection.execute(invoice_from).all())
+    ids = list(chosen) if len(chosen) <= MAX_IN_QUERY else None
+    last_invoiced, invoice_from, cancelled_terms = (
+        connection.execute(one, {"ids": ids}).all()
+        for one in (_TERM_QUERIES if ids is None else _TERM_QUERIES_AMONG)
+    )
+    last, first = dict(last_invoiced), dict(invoice_from)
     cancelled = defaultdict[str, set[date]](set)
-    for id, term_start in connection.execute(cancelled_terms):
+    for id, term_start in cancelled_terms:
         cancelled[id].add(term_start)
     holds = read_holds(connection, ids)
     return {

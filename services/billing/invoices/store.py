@@ -7,7 +7,7 @@ from datetime import date
 from typing import Any
 
 from msgspec.structs import replace
-from sqlalchemy import Connection, Select, or_, select
+from sqlalchemy import Connection, Select, bindparam, or_, select
 
 from services.billing.customers.store import has_name
 from services.billing.invoices.documents.document import InvoiceDocument, decode_document, encode_document
@@ -73,6 +73,11 @@ REPLACED_BY = (
 )
 """The number of the invoice that replaces a voided one, where `invoices` are joined with `voids`. It need not
 be the next edition: a final invoice shares its editions with the term that would begin on its date."""
+_LINES = (
+    select(invoice_lines.c.number, *(invoice_lines.c[name] for name in InvoiceLine.__struct_fields__))
+    .where(invoice_lines.c.number.in_(bindparam("numbers", expanding=True)))
+    .order_by(invoice_lines.c.line)
+)
 _invoices = (
     select(
         *(invoices.c[name] for name in Invoice.__struct_fields__ if name in invoices.c),
@@ -187,10 +192,9 @@ def list_invoices_after_end(
 def _read(connection: Connection, query: Select[Any]) -> list[Invoice]:
     """The invoices that `query` selects, with their lines."""
     lines: dict[str, list[InvoiceLine]] = defaultdict(list)
-    rows, c = connection.execute(query).all(), invoice_lines.c
-    every_line = select(c.number, *(c[name] for name in InvoiceLine.__struct_fields__)).order_by(c.line)
+    rows = connection.execute(query).all()
     for start in range(0, len(rows), MAX_IN_QUERY):
         numbers = [row.number for row in rows[start : start + MAX_IN_QUERY]]
-        for number, *values in connection.execute(every_line.where(c.number.in_(numbers))):
+        for number, *values in connection.execute(_LINES, {"numbers": numbers}):
             lines[number].append(InvoiceLine(*values))
     return [Invoice(lines=tuple(lines[row.number]), **row._mapping) for row in rows]

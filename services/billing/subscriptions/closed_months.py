@@ -7,7 +7,7 @@ from datetime import date
 from typing import Any
 
 from msgspec import json, structs
-from sqlalchemy import Connection, Row, or_, select
+from sqlalchemy import Connection, Row, bindparam, or_, select
 
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import uptime_promise
@@ -52,6 +52,21 @@ def put_closed_months(
     upsert_all(connection, closed_months, rows, rising="revision")
 
 
+_month = closed_months.c
+_BOOKED = (
+    select(_month.subscription, _month.month)
+    .outerjoin(positions, positions.c.partition == _month.credits_partition)
+    .where(_month.month.in_(bindparam("months", expanding=True)))
+    .where(or_(_month.credits_offset < 0, positions.c.offset >= _month.credits_offset))
+)
+_BOOKED_AMONG = _BOOKED.where(_month.subscription.in_(bindparam("ids", expanding=True)))
+_MONTHS_OF_ACCOUNT = (
+    select(closed_months)
+    .where(_month.account == bindparam("account"), _month.month >= bindparam("since"))
+    .order_by(_month.subscription, _month.month)
+)
+
+
 def find_booked_months(
     connection: Connection,
     months: Collection[date],
@@ -61,25 +76,16 @@ def find_booked_months(
 ) -> set[tuple[str, date]]:
     """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
     of these `subscriptions`; `with_quarter` only those that have the figures of their quarter."""
-    c = closed_months.c
-    booked = (
-        select(c.subscription, c.month)
-        .outerjoin(positions, positions.c.partition == c.credits_partition)
-        .where(c.month.in_(months), or_(c.credits_offset < 0, positions.c.offset >= c.credits_offset))
-    )
+    booked = _BOOKED if subscriptions is None else _BOOKED_AMONG
     if with_quarter:
-        booked = booked.where(c.quarter.is_not(None))
-    rows = connection.execute(
-        booked if subscriptions is None else booked.where(c.subscription.in_(subscriptions))
-    )
+        booked = booked.where(_month.quarter.is_not(None))
+    rows = connection.execute(booked, {"months": list(months), "ids": list(subscriptions or ())})
     return {(row.subscription, row.month) for row in rows}
 
 
 def list_months(connection: Connection, account: str, since: date) -> Sequence[Row[Any]]:
     """The closed months of an account's subscriptions, from the month of `since` on, in order."""
-    c = closed_months.c
-    query = select(closed_months).where(c.account == account, c.month >= month_of(since))
-    return connection.execute(query.order_by(c.subscription, c.month)).all()
+    return connection.execute(_MONTHS_OF_ACCOUNT, {"account": account, "since": month_of(since)}).all()
 
 
 def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:

@@ -11,7 +11,7 @@ from datetime import date
 from itertools import groupby, islice
 from typing import Any
 
-from sqlalchemy import Connection, Engine, Row, Select, func, insert, select
+from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, select
 
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
@@ -114,23 +114,38 @@ def _is_repeated(
     return key is None and bool(earlier) and earlier[-1] == event
 
 
+_event, _known, _start = subscription_events.c, subscriptions.c, invoice_starts.c
+_EVENTS_OF_ACCOUNT = (
+    select(subscription_events)
+    .join(subscriptions)
+    .where(_known.account == bindparam("account"), _event.sequence > bindparam("after"))
+    .order_by(_event.sequence)
+    .limit(bindparam("limit"))
+)
+_ALL_EVENTS = select(_event.subscription, _event.event).order_by(_event.subscription, _event.sequence)
+_EVENTS_AMONG = _ALL_EVENTS.where(_event.subscription.in_(bindparam("ids", expanding=True)))
+_IDS = (
+    select(_known.subscription).where(_known.subscription > bindparam("after")).order_by(_known.subscription)
+)
+_IDS_OF_ACCOUNT = _IDS.where(_known.account == bindparam("account"))
+_STARTS = select(_start.subscription, _start.invoice_from).order_by(_start.sequence)
+_STARTS_OF_HELD = _STARTS.where(
+    _start.subscription.in_(select(_start.subscription).where(_start.invoice_from.is_(None)))
+)
+
+
 def list_events(
     connection: Connection, account: str, subscription: str | None, after: int, limit: int
 ) -> Sequence[Row[Any]]:
     """The events after the number `after` of all subscriptions of an account, or of one, in order, each with
     its author. Raises NotFound for an account that has none."""
-    check_account(connection, account)
-    c = subscription_events.c
-    query = (
-        select(subscription_events)
-        .join(subscriptions)
-        .where(subscriptions.c.account == account, c.sequence > after)
-        .order_by(c.sequence)
-        .limit(limit)
-    )
+    query = _EVENTS_OF_ACCOUNT
     if subscription is not None:
-        query = query.where(c.subscription == subscription)
-    return connection.execute(query).all()
+        query = query.where(_event.subscription == subscription)
+    rows = connection.execute(query, {"account": account, "after": after, "limit": limit}).all()
+    if not rows:
+        check_account(connection, account)
+    return rows
 
 
 def read_events(connection: Connection, subscription: str) -> list[SubscriptionEvent]:
@@ -166,9 +181,7 @@ def read_subscription(connection: Connection, subscription: str) -> Subscription
 
 def read_subscriptions(connection: Connection, ids: Sequence[str] | None = None) -> dict[str, Subscription]:
     """All subscriptions, or those among `ids`, by id."""
-    c = subscription_events.c
-    events = select(c.subscription, c.event).order_by(c.subscription, c.sequence)
-    rows = connection.execute(events if ids is None else events.where(c.subscription.in_(ids)))
+    rows = connection.execute(_ALL_EVENTS if ids is None else _EVENTS_AMONG, {"ids": ids})
     return {
         subscription: fold_events(_decode(row.event) for row in events_of_one)
         for subscription, events_of_one in groupby(rows, lambda row: row.subscription)
@@ -192,12 +205,15 @@ def list_subscription_ids(
 ) -> list[str]:
     """The first `limit` ids of subscriptions after `after`, in order; only those of `account`, if given.
     Raises NotFound for an account that has none."""
-    c = subscriptions.c
-    ids = select(c.subscription).where(c.subscription > after).order_by(c.subscription).limit(limit)
-    if account is not None:
+    query = _IDS if account is None else _IDS_OF_ACCOUNT
+    ids = list(
+        connection.scalars(
+            query if limit is None else query.limit(limit), {"after": after, "account": account}
+        )
+    )
+    if account is not None and not ids:
         check_account(connection, account)
-        ids = ids.where(c.account == account)
-    return list(connection.execute(ids).scalars())
+    return ids
 
 
 def list_on_plan(
@@ -241,10 +257,7 @@ def read_invoice_from(connection: Connection, subscription: str) -> date | None:
 def find_held_subscriptions(connection: Connection, subscription: str | None = None) -> set[str]:
     """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they were
     restored from Kafka, which does not know whether another system has invoiced them."""
-    c = invoice_starts.c
-    was_held = c.subscription.in_(select(c.subscription).where(c.invoice_from.is_(None)))
-    rows = select(c.subscription, c.invoice_from).order_by(c.sequence)
-    rows = rows.where(was_held if subscription is None else c.subscription == subscription)
+    rows = _STARTS_OF_HELD if subscription is None else _STARTS.where(_start.subscription == subscription)
     last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
     return {id for id, invoice_from in last.items() if invoice_from is None}
 

@@ -5,13 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from sqlalchemy import Connection, Row, and_, func, or_, select
+from sqlalchemy import Connection, Row, and_, bindparam, func, or_, select
 
 from services.billing.tables import credit_transfers, ledger_entries
 from services.billing.transfers.payouts import sum_paid_by_hand
 
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector has: only a call of the API settles it."""
+_REFERENCES = select(credit_transfers.c.credit, credit_transfers.c.reference).where(
+    credit_transfers.c.next_attempt_at.is_not(None),
+    credit_transfers.c.amount > 0,
+    credit_transfers.c.subscription.in_(bindparam("ids", expanding=True)),
+)
 
 
 def list_transfers(
@@ -84,6 +89,4 @@ def read_problem(connection: Connection, credit: str) -> str | None:
 def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
     """The reference of each credit of these subscriptions that is still to be deducted, by the credit's
     id."""
-    c = credit_transfers.c
-    query = select(c.credit, c.reference).where(c.next_attempt_at.is_not(None), c.amount > 0)
-    return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
+    return dict(connection.execute(_REFERENCES, {"ids": list(subscriptions)}).all())

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import date
+from functools import lru_cache
+from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, case, func, select
+from sqlalchemy import ColumnElement, Connection, Select, bindparam, case, func, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.plans import is_always_promised, plan_on, read_plans
@@ -15,6 +17,32 @@ from shared.contracts.support.contacts import RemainingQuota
 
 _FULL = 1e9
 """The used share of a quota of nothing."""
+
+
+@lru_cache
+def _latest_years(*columns: str, limit: int | None) -> Select[Any]:
+    """The query's parameters are `today`, and a value for each of `columns`."""
+    of_wanted = [quotas.c[name] == bindparam(name) for name in columns]
+    latest = (
+        select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
+        .where(*of_wanted)
+        .group_by(quotas.c.subscription)
+        .subquery()
+    )
+    used, included = quotas.c.used_minutes, quotas.c.quota_minutes
+    used_share = case((included > 0, used * 1.0 / included), (used > 0, _FULL), else_=0.0)
+    return (
+        select(quotas, subscriptions.c.starts_on)
+        .join(
+            latest,
+            (quotas.c.subscription == latest.c.subscription) & (quotas.c.year_starts_on == latest.c.year),
+        )
+        .outerjoin(subscriptions, subscriptions.c.subscription == quotas.c.subscription)
+        .where(subscriptions.c.ends_on.is_(None) | (subscriptions.c.ends_on > bindparam("today")))
+        .where(*of_wanted)
+        .order_by(used_share.desc(), included - used, quotas.c.subscription)
+        .limit(limit)
+    )
 
 
 def list_remaining_quotas(
@@ -29,28 +57,10 @@ def list_remaining_quotas(
     one account, or one subscription, if it is given. One whose present year has no quota is left out."""
     versions = accepted_terms(connection)
     today, lists_all = local_date(now, versions.zone), is_always_promised(versions, "quota")
-    wanted = {"account": account, "subscription": subscription}
-    of_wanted = [quotas.c[name] == value for name, value in wanted.items() if value is not None]
-    latest = (
-        select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
-        .where(*of_wanted)
-        .group_by(quotas.c.subscription)
-        .subquery()
-    )
-    used, included = quotas.c.used_minutes, quotas.c.quota_minutes
-    used_share = case((included > 0, used * 1.0 / included), (used > 0, _FULL), else_=0.0)
-    rows = connection.execute(
-        select(quotas, subscriptions.c.starts_on)
-        .join(
-            latest,
-            (quotas.c.subscription == latest.c.subscription) & (quotas.c.year_starts_on == latest.c.year),
-        )
-        .outerjoin(subscriptions, subscriptions.c.subscription == quotas.c.subscription)
-        .where(subscriptions.c.ends_on.is_(None) | (subscriptions.c.ends_on > today))
-        .where(*of_wanted)
-        .order_by(used_share.desc(), included - used, quotas.c.subscription)
-        .limit(limit if lists_all else None)
-    )
+    given = {"account": account, "subscription": subscription}
+    wanted = {name: value for name, value in given.items() if value is not None}
+    query = _latest_years(*wanted, limit=limit if lists_all else None)
+    rows = connection.execute(query, {**wanted, "today": today})
     found = [
         RemainingQuota(
             account=row.account,
@@ -67,7 +77,7 @@ def list_remaining_quotas(
     ]
     if lists_all:
         return found
-    chosen = (subscriptions.c[name] == value for name, value in wanted.items() if value is not None)
+    chosen = (subscriptions.c[name] == value for name, value in wanted.items())
     has_quota = read_quota_promises(connection, *chosen)
     # Where the SLA service counts in the present year, it knows best.
     return [
