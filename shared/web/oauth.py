@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import quote_plus, urlsplit
 
-import requests
 from joserfc import jwt
 from joserfc.errors import JoseError
 from joserfc.jwk import RSAKey
@@ -200,6 +199,8 @@ class AccessTokens:
             ) from None
 
     def _post(self, form: dict[str, str], *, basic: bool) -> tuple[int, dict[str, Any]]:
+        import requests  # it takes 5 MB, and most installations need no token
+
         login = None
         if basic:
             login = (quote_plus(form["client_id"]), quote_plus(form["client_secret"]))

@@ -8,15 +8,9 @@ from urllib.parse import urlsplit
 import requests
 from authlib.common.errors import AuthlibBaseError
 
-from services.console.access.openid_connect import (
-    CLIENT_REFUSED,
-    TIMEOUT_S,
-    IdentityProvider,
-    ProviderUnreachable,
-    SignInFailed,
-    refusal_in,
-)
+from services.console.access.openid_connect import CLIENT_REFUSED, TIMEOUT_S, IdentityProvider, refusal_in
 from services.console.access.roles import GOOGLE
+from services.console.access.sign_in_errors import ProviderUnreachable, SignInFailed
 from services.console.settings import ConsoleSettings, SignInMissing
 from shared.runtime.diagnosis import Diagnosis
 

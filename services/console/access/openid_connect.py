@@ -17,6 +17,7 @@ from joserfc.jwk import KeySet, KeySetSerialization
 
 from services.console.access.people import Person
 from services.console.access.roles import groups_in, roles_of, verified_address, why_no_role
+from services.console.access.sign_in_errors import GroupsMissing, NoRole, ProviderUnreachable, SignInFailed
 from services.console.settings import ConsoleSettings
 
 TIMEOUT_S = 10
@@ -27,22 +28,6 @@ _SYMMETRIC = ("none", "HS256", "HS384", "HS512")
 CLIENT_REFUSED = ("invalid_client", "unauthorized_client")
 _IN_BODY = "client_secret_post"
 _ADDRESS = re.compile(r"\S*@\S*")
-
-
-class SignInFailed(Exception):
-    """The identity provider did not tell who signs in; the message is for our log."""
-
-
-class ProviderUnreachable(SignInFailed):
-    """The identity provider does not answer."""
-
-
-class NoRole(Exception):
-    """The person is in none of the groups that may use the console; the message is for our log."""
-
-
-class GroupsMissing(NoRole):
-    """The provider has not said in which groups the person is."""
 
 
 class IdentityProvider:

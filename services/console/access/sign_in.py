@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from functools import cache
+from typing import TYPE_CHECKING
 
 import structlog
 from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
 
 from services.console.access.browser_security import local_path
-from services.console.access.openid_connect import GroupsMissing, IdentityProvider, NoRole, SignInFailed
 from services.console.access.people import Person
+from services.console.access.sign_in_errors import GroupsMissing, NoRole, SignInFailed
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from shared.contracts.client import SUPPORT, RequestRefused
 from shared.contracts.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from shared.locales.locale import LANGUAGES
 from shared.security.tokens import TokenMissing
 from shared.time import DAY, MINUTE
+
+if TYPE_CHECKING:
+    from services.console.access.openid_connect import IdentityProvider
 
 log = structlog.get_logger()
 
@@ -29,7 +34,12 @@ _LANGUAGE_MS = 365 * DAY
 def sign_in_routes(console: Console) -> APIRouter:
     """The routes for people who are not signed in yet, or no longer want to be."""
     routes, settings, sessions = APIRouter(include_in_schema=False), console.settings, console.sessions
-    provider = IdentityProvider(settings, settings.callback_url)
+
+    @cache
+    def provider() -> IdentityProvider:
+        from services.console.access.openid_connect import IdentityProvider  # its libraries take 6 MB
+
+        return IdentityProvider(settings, settings.callback_url)
 
     def answer(request: Request, problem: str = "", status: int = 200, after: str = "/") -> Response:
         """The page on which people sign in, with what went wrong."""
@@ -54,7 +64,7 @@ def sign_in_routes(console: Console) -> APIRouter:
     @routes.get("/sign-in/begin")
     def begin(request: Request, after: str = "/") -> Response:
         try:
-            return go_to_provider(*provider.begin(), after)
+            return go_to_provider(*provider().begin(), after)
         except SignInFailed as failure:
             return fail(request, failure)
 
@@ -76,12 +86,12 @@ def sign_in_routes(console: Console) -> APIRouter:
 
     def admit(request: Request, secret: dict[str, str], after: str) -> Response:
         query = request.url.query
-        if again := provider.begin_again(query, secret):
+        if again := provider().begin_again(query, secret):
             return go_to_provider(*again, after)
         try:
-            person = provider.finish(query, secret)
+            person = provider().finish(query, secret)
         except NoRole as refusal:
-            if again := provider.begin_again(query, secret, isinstance(refusal, GroupsMissing)):
+            if again := provider().begin_again(query, secret, isinstance(refusal, GroupsMissing)):
                 return go_to_provider(*again, after)
             log.warning("console.sign-in.no-role", reason=str(refusal))
             return answer(request, "sign_in_no_role", 403)

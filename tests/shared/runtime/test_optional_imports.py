@@ -10,25 +10,26 @@ import pytest
 
 from shared.runtime.optional_imports import hide_package
 
-_START_BILLING = """
+_START = """
 import sys
 from cli.main import app
 from shared.errors import OperatorError
 
 try:
-    app(["run", "billing"])
+    app(["run", sys.argv[1]])
 except OperatorError:
     print(*sys.modules)
 """
 
 
 @pytest.mark.slow
-def test_billing_starts_without_the_packages_that_it_may_never_need():
-    wrong_port = {**os.environ, "GARANT_BILLING_PORT": "0"}  # ends it once everything is imported
+@pytest.mark.parametrize("service", ["billing", "support", "console"])
+def test_a_service_starts_without_the_packages_that_it_may_never_need(service):
+    wrong_port = {**os.environ, f"GARANT_{service.upper()}_PORT": "0"}  # ends it once everything is imported
     loaded = subprocess.check_output(
-        [sys.executable, "-c", _START_BILLING], env=wrong_port, text=True
+        [sys.executable, "-c", _START, service], env=wrong_port, text=True
     ).split()
-    assert "services.billing.app" in loaded
+    assert f"services.{service}.app" in loaded
     assert not {"rich", "pygments", "typst", "stripe", "pyarrow", "openpyxl", "requests"} & set(loaded)
 
 
