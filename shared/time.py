@@ -3,7 +3,7 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from functools import lru_cache
 
 SECOND = 1_000
@@ -49,7 +49,8 @@ def parse_instant(text: str) -> Instant:
 
 @lru_cache(maxsize=256)
 def _hour_start(text: str) -> int:
-    return _parse(f"{text}59:59.999Z") + 1 - HOUR  # from its end, so that there is no hour 24
+    # From its last millisecond: Python 3.14 reads 24:00:00, but there is no hour 24.
+    return _parse(f"{text}59:59.999Z") + 1 - HOUR
 
 
 def _parse(text: str) -> Instant:
@@ -58,13 +59,8 @@ def _parse(text: str) -> Instant:
     if len(text) != 24 or text[4::3][:6] != "--T::." or text[23] != "Z" or not text.isascii():
         raise ValueError(f"{text!r} is not an instant; write it as 2026-11-01T00:00:00.000Z (UTC)")
     try:
-        if text.endswith(
-            "T24:00:00.000Z"
-        ):  # only Python 3.14 reads this itself, and its journals may have it
-            moment = datetime.fromisoformat(text[:10]) + timedelta(days=1)
-        else:
-            moment = datetime.fromisoformat(text[:23])
-    except (ValueError, OverflowError) as error:
+        moment = datetime.fromisoformat(text[:23])
+    except ValueError as error:
         raise ValueError(f"{text!r} is not an instant: {error}") from None
     if not FIRST_YEAR <= moment.year <= LAST_YEAR:
         raise ValueError(f"{text!r} lies outside the years {FIRST_YEAR} to {LAST_YEAR}; correct the year")
