@@ -181,7 +181,7 @@ def read_subscription(connection: Connection, subscription: str) -> Subscription
 
 def read_subscriptions(connection: Connection, ids: Sequence[str] | None = None) -> dict[str, Subscription]:
     """All subscriptions, or those among `ids`, by id."""
-    rows = connection.execute(_ALL_EVENTS if ids is None else _EVENTS_AMONG, {"ids": ids})
+    rows = connection.execute(_ALL_EVENTS if ids is None else _EVENTS_AMONG, {"ids": list(ids or ())})
     return {
         subscription: fold_events(_decode(row.event) for row in events_of_one)
         for subscription, events_of_one in groupby(rows, lambda row: row.subscription)
