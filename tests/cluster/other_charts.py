@@ -12,7 +12,7 @@ from tests.cluster.kube import Failed, run
 
 ROOT = Path(__file__).resolve().parents[2]
 OTHER_RULES = RULES_VERSION + 1
-RELEASE, RELEASE_COMMIT = "0.2.0", "68a16df67ae39aa1047ca4e15b779559bdf34e24"
+RELEASE, RELEASE_COMMIT = "0.3.0", "e6165b5893d525faba3a806a9b18c50873aa2d70"
 """What an upgrade starts from."""
 
 

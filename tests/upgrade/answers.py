@@ -27,6 +27,7 @@ def list_questions() -> list[str]:
         *(f"billing /customers/{row['account']}" for row in BILLING.get_all("/customers")),
         *(f"support /tickets/{row['ticket']}" for row in SUPPORT.get_all("/tickets")),
         *("support /contacts", "support /quarantine", "support /rejections", "status /terms"),
+        *("support /profile", "support /staff", "status /signing-keys"),
         *(f"status /incidents/{row['incident']}" for row in STATUS.get("/incidents", days=365)),
         *(f"status /maintenance/{row['maintenance']}" for row in STATUS.get("/maintenance")),
     ]

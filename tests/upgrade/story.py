@@ -32,6 +32,7 @@ def live_through_story(garant: Garant, folder: Path) -> None:
     _write_to_support(garant, folder)
     _tell_the_public(garant)
     _publish_what_is_rejected(garant, folder)
+    _set_up_company(garant, folder)
     garant("customer", "emails", "--statements", "on", "--credits", "on")
     garant("demo", "break")
     garant("demo", "mend")
@@ -120,6 +121,12 @@ def _tell_the_public(garant: Garant) -> None:
     garant("incident", "open", "--title", "Slow exports", "--text", "We are looking into it.")
     form = f"http://127.0.0.1:{os.environ['GARANT_STATUS_PORT']}/en/subscribe/"
     httpx.post(form, data={"email": "anna@demo.example"}, trust_env=False).raise_for_status()
+
+
+def _set_up_company(garant: Garant, folder: Path) -> None:
+    garant("settings", "set", "--product", "Seeblick", "--colour", "#0b5fa5")
+    garant("staff", "invite", "rita@vendor.example", "--role", "billing", "--name", "Rita")
+    garant("evidence", "huber-metallbau", "--output", str(folder / "evidence.jsonl"))  # makes the signing key
 
 
 def _publish_what_is_rejected(garant: Garant, folder: Path) -> None:
