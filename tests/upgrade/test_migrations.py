@@ -74,7 +74,7 @@ def test_migrations_keep_every_row_of_a_release(
             engine.dispose()
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", ["0.1.0", "0.2.0"])  # later ones have packed their own
 def test_the_emails_of_a_release_are_packed_and_read_as_before(release: str, tmp_path: Path) -> None:
     engine = open_engine(f"sqlite:///{unpack(release, 'home', tmp_path)}/support.db", SUPPORT_DATABASE)
     try:
