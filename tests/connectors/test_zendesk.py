@@ -8,19 +8,30 @@ import sys
 import threading
 
 import pytest
+from msgspec.structs import replace
 
 from services.support import metrics
 from services.support.gauges import update_poll_gauge
+from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.polling import poll_desk, poll_help_desks
 from services.support.help_desks.zendesk.diagnosis import diagnose
 from services.support.help_desks.zendesk.source import Source
 from services.support.settings import SupportSettings
-from shared.time import MINUTE
+from shared.database import write_transaction
+from shared.time import DAY, MINUTE
 from tests.connectors.zendesk_account import LOGIN, ZendeskAccount
 from tests.connectors.zendesk_openapi import load_checker
 from tests.support.conftest import api_clock, clock, database, engine, http, url
 from tests.support.helper import add_subscription
-from tests.support.zendesk_tickets import AGENT, CUSTOMER, Ticket, message
+from tests.support.zendesk_tickets import (
+    AGENT,
+    CUSTOMER,
+    Ticket,
+    chat_with_ai_agent,
+    downgrade,
+    hand_over,
+    message,
+)
 from tests.waiting import eventually
 
 __all__ = ["api_clock", "clock", "database", "engine", "http", "url"]
@@ -177,6 +188,53 @@ def test_a_deleted_ticket_is_withdrawn_unless_it_was_answered(poll, http):
     assert history(http, "zendesk-2")[1:] == ["07:10 FirstResponseSent", "08:00 TicketClosed"]
     poll(Ticket(1, "08:30"))  # the same number, as after a change from the sandbox
     assert set(accounts(http)) == {"zendesk-2", "zendesk-1.2"}
+
+
+def uncertain(http):
+    return http.get("/help-desks").json()["polls"][0]["uncertain_tickets"]
+
+
+@pytest.mark.parametrize("is_known", [False, True], ids=["first read", "read again"])
+def test_an_agent_who_has_left_keeps_their_responses_and_asks_nothing(zendesk, poll, http, clock, is_known):
+    tickets = [
+        Ticket(1).update("07:20", AGENT, assignee_id=AGENT),
+        Ticket(2).update("07:20", AGENT),
+        Ticket(3, author=AGENT),
+        Ticket(4, author=AGENT, requester_id=AGENT, assignee_id=AGENT),
+        Ticket(5, author=AGENT, requester_id=AGENT),
+    ]
+    if is_known:
+        poll(*tickets)
+    zendesk.users = downgrade()
+    poll(*tickets)
+    assert set(accounts(http)) == {"zendesk-1", "zendesk-2"}
+    assert history(http) == history(http, "zendesk-2") == [EVENTS[0], "07:20 FirstResponseSent"]
+    assert uncertain(http) == ["5"]
+    assert zendesk.paths.count(f"users/{AGENT}/related") == 1
+    clock.now += 7 * DAY
+    assert uncertain(http) == []
+
+
+def test_a_conversation_with_an_ai_agent_becomes_a_ticket_at_the_handover(poll, http):
+    poll(ticket := chat_with_ai_agent())
+    assert accounts(http) == {}
+    ticket.conversation.append(message("07:50", "agent", AGENT))
+    poll(hand_over(ticket, "07:40"))
+    assert history(http) == ["07:40 TicketOpened moderate", "07:50 FirstResponseSent"]
+    assert uncertain(http) == []
+
+
+def test_reading_again_adds_a_missed_response_and_reports_a_wrong_receipt(engine, zendesk, poll, http, clock):
+    poll(Ticket(1, assignee_id=AGENT).update("07:20", AGENT), Ticket(2, author=AGENT), since=None)
+    zendesk.users, settings = downgrade(), SupportSettings(**configure(zendesk))
+    with write_transaction(engine) as connection:
+        for number in "12":  # as 0.3.0 read them
+            ticket = Source(settings, lambda _: None).read_ticket(number)
+            misread = replace(ticket, received_at=ticket.closings[0][0], responses=[])
+            apply_ticket(connection, settings, misread, clock)
+    poll()
+    assert history(http) == [EVENTS[0], "07:20 FirstResponseSent"]
+    assert (history(http, "zendesk-2"), uncertain(http)) == (EVENTS[:1], ["2"])
 
 
 def test_a_rate_limit_is_waited_out_and_an_expired_token_is_replaced(zendesk, poll, http):

@@ -24,7 +24,7 @@ class ZendeskAccount(HTTPServer):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.url, self.check, self.clock = f"http://127.0.0.1:{self.server_port}", check, clock
         self.tickets, self.export, self.faults, self.paths, self.departures = {}, [], {}, [], []
-        self.access = "first"
+        self.access, self.users = "first", USERS
 
     def save(self, *tickets):
         for ticket in tickets:
@@ -43,8 +43,11 @@ class ZendeskAccount(HTTPServer):
                 return self._page("audits", self.tickets[id].audits, query)
             case ["tickets", id, "conversation_log"]:
                 return self._page("events", self.tickets[id].conversation, query)
+            case ["users", id, "related"]:
+                assigned = sum(one.now.get("assignee_id") == int(id) for one in self.tickets.values())
+                return 200, {"user_related": {"assigned_tickets": assigned}}
             case [kind, "show_many"]:
-                known = {"users": USERS, "organizations": ORGANIZATIONS}[kind]
+                known = {"users": self.users, "organizations": ORGANIZATIONS}[kind]
                 return 200, {kind: [one for one in known if str(one["id"]) in query["ids"].split(",")]}
         field = {"id": TIME_FIELD, "title": "Total time spent (sec)", "type": "integer", "active": True}
         return self._page(path, {"organizations": ORGANIZATIONS, "ticket_fields": [field]}[path], query)
@@ -56,6 +59,7 @@ class ZendeskAccount(HTTPServer):
             (place, one)
             for place, one in enumerate(self.export, 1)
             if place > int(query.get("cursor", 0))
+            and one.get("support_type") != "ai_agent"
             and start <= datetime.fromisoformat(one["updated_at"]).timestamp() <= until
         ]
         return 200, {

@@ -52,6 +52,8 @@ class DeskTicket(Struct, frozen=True, kw_only=True):
     is_deleted: bool = False
     problems: list[str] = []
     """What was not understood, for `note_outcomes`."""
+    is_uncertain: bool = False
+    """Whether the time of receipt or of the first response rests on a guess about who wrote."""
 
     @property
     def origin(self) -> str:

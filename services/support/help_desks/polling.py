@@ -18,10 +18,11 @@ from services.support.accepted_terms import local_zone
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.help_desks.organizations import store_organization
-from services.support.help_desks.outcomes import note_outcomes
+from services.support.help_desks.outcomes import RECENT_MS, note_outcomes, read_outcomes
 from services.support.help_desks.registry import desks_in_use
 from services.support.settings import SupportSettings
 from services.support.tables import desk_polls
+from services.support.tickets.ticket_events import get_ticket
 from shared.calendar import day_start
 from shared.contracts.support.help_desks import PollStatus
 from shared.database import Clock, upsert, write_transaction
@@ -36,6 +37,8 @@ log = structlog.get_logger()
 _POLL_EVERY_S = 60.0
 _STANDBY_S = 5.0
 _FAILING_AFTER_MS = 10 * MINUTE
+_UNCERTAIN = "uncertain."
+"""Followed by a ticket's number, the outcome that asks staff to check that ticket."""
 
 
 class DeskError(OperatorError):
@@ -111,8 +114,9 @@ def poll_desk(
                 try:
                     if ticket := source.read_ticket(number):
                         with write_transaction(engine) as connection:
-                            apply_ticket(connection, settings, ticket, clock)
-                            note_outcomes(connection, ticket.problems, clock(), desk)
+                            id, _ = apply_ticket(connection, settings, ticket, clock)
+                            doubts = [_UNCERTAIN + number] if _is_uncertain(connection, id, ticket) else []
+                            note_outcomes(connection, ticket.problems + doubts, clock(), desk)
                             failpoint("help_desk.applying")
                 except DeskUnavailable:
                     raise
@@ -133,6 +137,16 @@ def poll_desk(
         store(problem=problem)
     else:
         store(problem="", complete_at=clock())
+
+
+def _is_uncertain(connection: Connection, id: str | None, ticket: DeskTicket) -> bool:
+    """Whether staff should check the ticket, which is `id` in Garant. A recorded time of receipt never
+    changes, so they also have to hear when the desk's history now gives another one."""
+    if id is None or ticket.is_deleted:
+        return ticket.is_uncertain
+    row = get_ticket(connection, id)
+    is_contradicted = row.origin == ticket.origin and row.received_at != ticket.received_at
+    return row.status != "withdrawn" and (ticket.is_uncertain or is_contradicted)
 
 
 def _read_position(
@@ -165,6 +179,11 @@ def list_polls(connection: Connection, settings: SupportSettings, now: int) -> l
             complete_at=row.complete_at,
             problem=row.problem,
             is_failing=now - row.complete_at > _FAILING_AFTER_MS or bool(row.problem and not row.listed_at),
+            uncertain_tickets=sorted(
+                name.removeprefix(_UNCERTAIN)
+                for name, at in read_outcomes(connection, desk.name).items()
+                if name.startswith(_UNCERTAIN) and at > now - RECENT_MS
+            ),
         )
         for desk in desks_in_use(settings)
         for row in connection.execute(select(desk_polls).filter_by(desk=desk.name))

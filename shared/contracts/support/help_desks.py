@@ -21,6 +21,9 @@ class PollStatus(Answer):
     complete_at: Time = Field(description="When a poll last read everything; before that, when polling began")
     problem: str = Field(description="Why the last poll failed; empty if it did not")
     is_failing: bool = Field(description="Whether somebody has to look into it")
+    uncertain_tickets: list[str] = Field(
+        default=[], description="The desk's numbers of recently read tickets whose times staff should check"
+    )
 
 
 class HelpDeskStatus(Answer):

@@ -104,11 +104,14 @@ def suggest_accounts(rows: Sequence[Organization], names: Mapping[str, str]) -> 
 
 
 def help_desk_tasks(request: StaffRequest, status: HelpDeskStatus | None) -> Iterator[Task]:
-    """For Today: polls that keep failing, and tickets that have no deadline for lack of a match."""
+    """For Today: polls that keep failing, tickets to check, and those that lack a deadline until a match."""
     for poll in status.polls if status else ():
         if poll.is_failing:
             title = request.locale.text("help_desk_failing", desk=poll.title)
             yield Task("system", title, _ADDRESS, poll.problem, poll.complete_at, "down", poll.desk)
+        if poll.uncertain_tickets:
+            title = request.locale.text("help_desk_uncertain", desk=poll.title, n=len(poll.uncertain_tickets))
+            yield Task("tickets", title, _ADDRESS, tone="warn", id=f"{poll.desk}-uncertain")
     if status and status.unmatched:
         yield Task(
             "customers",

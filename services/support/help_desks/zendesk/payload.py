@@ -36,6 +36,10 @@ class ZendeskTicket(Struct):
     organization_id: int | None = None
     from_messaging_channel: bool | None = None
     via: Via | None = None
+    assignee_id: int | None = None
+    collaborator_ids: list[int] | None = None
+    email_cc_ids: list[int] | None = None
+    support_type: str | None = None
 
 
 class ExportPage(Struct):
@@ -74,13 +78,22 @@ class ConversationEvent(Struct):
     created_at: ZendeskTime
     author: dict[str, Any]
 
+    @property
+    def author_id(self) -> int | None:
+        """The author's id among Zendesk's users, if the entry has it."""
+        text = str(self.author.get("zen:support:user_id"))
+        return int(text) if text.removeprefix("-").isdecimal() else None
+
 
 class ZendeskUser(Struct):
-    """An end user, an agent or an admin."""
+    """An end user, an agent or an admin, as of today. `has_assigned_tickets` takes a request of its own."""
 
     id: int
     role: str
     email: str | None = None
+    organization_id: int | None = None
+    updated_at: ZendeskTime | None = None
+    has_assigned_tickets: bool = False
 
 
 class ZendeskOrganization(Struct):

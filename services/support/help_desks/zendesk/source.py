@@ -4,8 +4,8 @@ whole, so that a lost, repeated or late entry does no harm."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from datetime import date
-from functools import cache
+from datetime import date, datetime
+from functools import cache, lru_cache
 
 from msgspec.structs import replace
 
@@ -39,6 +39,7 @@ class Source:
         self.first_day: date | None = settings.zendesk_since
         self._settings, self._wait, self._api = settings, wait, ZendeskClient(settings, wait)
         self._time_field, self._has_more = cache(self.find_time_field), False
+        self._was_agent = lru_cache(maxsize=10_000)(self._has_assigned_tickets)
         self._deleted: dict[str, DeskTicket] = {}
 
     def list_changes(self, cursor: str | None, since: int) -> tuple[list[str], str | None, bool]:
@@ -72,7 +73,7 @@ class Source:
         if ticket.from_messaging_channel:
             conversation = list(api.read_pages(f"{path}/conversation_log", list[ConversationEvent], "events"))
         authors = {event.author_id for one in audits for event in one.events if event.type in COMMENTS}
-        users = self._read_users(authors | {ticket.requester_id})
+        users = self._read_users(authors | {ticket.requester_id} | {one.author_id for one in conversation})
         result = translate_ticket(self._settings, ticket, audits, conversation, users, self._time_field())
         if ticket.organization_id is None:
             return result
@@ -96,10 +97,20 @@ class Source:
         ids = sorted(str(one) for one in wanted if one and one > 0)  # -1 is Zendesk itself
         batches = (",".join(ids[at : at + _USERS_AT_ONCE]) for at in range(0, len(ids), _USERS_AT_ONCE))
         return {
-            user.id: user
+            user.id: replace(user, has_assigned_tickets=self._was_agent(user.id, user.updated_at))
+            if user.role == "end-user"
+            else user
             for some in batches
             for user in self._api.read("users/show_many", list[ZendeskUser], "users", ids=some)
         }
+
+    def _has_assigned_tickets(self, user: int, _updated_at: datetime | None) -> bool:
+        """Agents who leave stay the assignees of their closed tickets. `_updated_at` is for the cache."""
+        try:
+            related = self._api.read(f"users/{user}/related", dict[str, object], "user_related")
+        except RecordNotFound:
+            return False
+        return bool(related.get("assigned_tickets"))
 
 
 def _translate_organization(one: ZendeskOrganization) -> DeskOrganization:

@@ -7,10 +7,12 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from services.support.help_desks.classification import RANKED_KINDS, choose_value, read_tags
 from services.support.help_desks.desk_ticket import DeskTicket, DeskWork
+from services.support.help_desks.zendesk.authors import TicketAuthors
 from services.support.help_desks.zendesk.payload import (
     Audit,
     AuditEvent,
@@ -24,6 +26,16 @@ from services.support.settings import SupportSettings
 
 COMMENTS = ("Comment", "VoiceComment", "FacebookComment")
 _SECONDS = re.compile(r"[0-9]{1,7}")
+
+
+class _Message(Struct, frozen=True):
+    """`side` is "user", "agent", or "note" for what an agent wrote without responding. `other_side` is what
+    it could be instead, and is empty if there is no doubt."""
+
+    at: int
+    author: str
+    side: str
+    other_side: str
 
 
 def to_ms(moment: datetime) -> int:
@@ -54,12 +66,16 @@ def translate_ticket(
     """The ticket without its organization. `time_field` is the field with the total time in seconds."""
     audits = sorted({one.id: one for one in audits}.values(), key=lambda one: (one.created_at, one.id))
     result, created_at = identify_ticket(ticket), to_ms(ticket.created_at)
-    asked, responses = [], []
-    for at, author, side in _list_messages(ticket, audits, conversation, users):
-        if side == "user":
-            asked.append(max(at, created_at))  # a conversation with a bot may come before the ticket
-        elif side == "agent" and author not in settings.zendesk_bot_users:
-            responses.append(at)
+    handed_over_at, ai_agents = _find_handover(audits)
+    bots = {*map(str, settings.zendesk_bot_users), *ai_agents, "-1"}  # -1 is Zendesk itself
+    messages = [one for one in _list_messages(ticket, audits, conversation, users) if one.author not in bots]
+    if ticket.support_type == "ai_agent":  # no person has been asked yet
+        messages = []
+    start = max(created_at, handed_over_at)
+    asked, responses = _split_messages(messages, start)
+    # A doubt matters only if the other reading has another time of receipt or of the first response.
+    swapped = [replace(one, side=one.other_side or one.side) for one in messages]
+    is_uncertain = [one[:1] for one in _split_messages(swapped, start)] != [asked[:1], responses[:1]]
     for at, fields in _list_states(ticket, audits):
         tags = [tag.replace("_", ":", 1) for tag in _split_tags(fields["tags"])]
         severity, severity_is_clear = choose_value(read_tags(tags, "severity"), SEVERITIES)
@@ -76,13 +92,31 @@ def translate_ticket(
         updated_at=result.closings[-1][0],
         received_at=min(asked, default=None),
         email=requester.email if requester else None,
-        responses=sorted(responses),
+        responses=responses,
         unanswered_at=max(asked) if max(asked, default=0) > max(responses, default=0) else None,
         # A vendor who has no kinds in Zendesk sets them in Garant.
         kinds=result.kinds if any(kind != "unclassified" for _, kind in result.kinds) else [],
         work=work,
         problems=result.problems + ([] if is_readable else ["time"]),
+        is_uncertain=is_uncertain,
     )
+
+
+def _find_handover(audits: list[Audit]) -> tuple[int, set[str]]:
+    """When (ms) an AI agent passed the ticket to people, or else 0, and the AI agent's user ids. Nothing but
+    a hand-over sets a ticket's status back from open to new."""
+    for audit in audits:
+        if any((one.previous_value, one.value) == ("open", "new") for one in _changes(audit, "status")):
+            before = [one.previous_value for one in _changes(audit, "assignee_id")]
+            return to_ms(audit.created_at), {str(one) for one in before if one}
+    return 0, set()
+
+
+def _split_messages(messages: list[_Message], start: int) -> tuple[list[int], list[int]]:
+    """When the customer wrote, and when agents responded after that, the oldest first (ms). What the
+    customer wrote to a bot before `start` counts as written at `start`."""
+    asked = sorted(max(one.at, start) for one in messages if one.side == "user")
+    return asked, sorted(one.at for one in messages if one.side == "agent" and asked and one.at >= asked[0])
 
 
 def _list_messages(
@@ -90,25 +124,31 @@ def _list_messages(
     audits: list[Audit],
     conversation: list[ConversationEvent],
     users: Mapping[int | None, ZendeskUser],
-) -> Iterator[tuple[int, object, object]]:
-    """Time, author and side ("user", "agent" or "bot") of each message. Agents' private notes are none, nor
-    are the comments that rules and merges write in an agent's name."""
+) -> Iterator[_Message]:
+    """Comments and messages, except the comments that rules and merges write in an agent's name."""
+    authors = TicketAuthors(ticket, audits, users)
     for audit in audits:
         tags = [_split_tags(one.value) for one in _changes(audit, "tags") if one.type == "Change"]
         is_merge = any("closed_by_merge" in one for one in tags) and any(
             one.value == "closed" for one in _changes(audit, "status")
         )
         for event in audit.events:
-            via, author = event.via or audit.via or Via(), users.get(event.author_id)
+            via = event.via or audit.via or Via()
             if event.type not in COMMENTS or is_merge or via.relation == "merge" or via.channel == "rule":
                 continue
-            if author.role == "end-user" if author else event.author_id == ticket.requester_id:
-                yield to_ms(audit.created_at), event.author_id, "user"
-            elif author and event.public and via.channel != "chat_transcript":
-                yield to_ms(audit.created_at), event.author_id, "agent"
+            side, is_certain = authors.judge(event.author_id, audit.created_at, event)
+            as_agent = "agent" if event.public and via.channel != "chat_transcript" else "note"
+            side, other = (as_agent, "user") if side == "agent" else ("user", as_agent)
+            yield _Message(to_ms(audit.created_at), str(event.author_id), side, "" if is_certain else other)
     for one in conversation:
-        if one.type == "Messaging::ConversationMessage":
-            yield to_ms(one.created_at), one.author.get("zen:support:user_id"), one.author.get("type")
+        kind = one.author.get("type")
+        if one.type != "Messaging::ConversationMessage" or kind in ("bot", "system", "business"):
+            continue
+        side, is_certain = "agent" if kind == "agent" else "user", kind == "agent"
+        if kind in ("user", "end-user"):  # the first is documented, the second reported from real accounts
+            side, is_certain = authors.judge(one.author_id, one.created_at)
+        other = "user" if side == "agent" else "agent"
+        yield _Message(to_ms(one.created_at), str(one.author_id), side, "" if is_certain else other)
 
 
 def _list_states(ticket: ZendeskTicket, audits: list[Audit]) -> Iterator[tuple[int, dict[str, Any]]]:
