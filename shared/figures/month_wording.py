@@ -1,8 +1,8 @@
-"""Rights to terminate and credits that came to nothing, in words that suit both staff and customers."""
+"""Rights to terminate, credits that came to nothing and changed tickets, in words for staff and customers."""
 
 from __future__ import annotations
 
-from shared.contracts.status.account_month import TerminationRight, ZeroCredit
+from shared.contracts.status.account_month import SeverityChange, TerminationRight, TicketChanges, ZeroCredit
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Language, Locale
 from shared.terms.credit_periods import is_quarter, period_dates
@@ -26,6 +26,24 @@ def word_termination(right: TerminationRight, language: Language) -> str:
         "termination_rule" if right.missed > 1 else "termination_once", n=right.missed, of=right.of
     )
     return f"{reason} {rule}"
+
+
+def word_ticket_changes(changes: TicketChanges | None, language: Language, zone: str) -> list[str]:
+    """A line for each first deadline, then one for each change of severity."""
+    if changes is None:
+        return []
+    locale, firsts = late_locale(language), sorted(changes.first_deadlines.items(), reverse=True)
+    lines = [locale.text(f"first_{kind}_due", time=locale.instant(at, zone)) for kind, at in firsts]
+    return lines + [_word_severity_change(one, locale, zone) for one in changes.severities]
+
+
+def _word_severity_change(change: SeverityChange, locale: Locale, zone: str) -> str:
+    old, new = (locale.text(f"severity_{one}") for one in (change.before, change.severity))
+    parts = [locale.text("severity_changed", time=locale.instant(change.at, zone), old=old, new=new)]
+    for kind, at in change.deadlines.items():
+        time = "" if at is None else locale.instant(at, zone)
+        parts.append(locale.text(f"{kind}_moved" if time else f"{kind}_lifted", time=time))
+    return " ".join(parts)
 
 
 def word_zero_credit(credit: ZeroCredit, language: Language, zone: str) -> str:

@@ -74,7 +74,12 @@ APIS = {
         "GET /tickets/{ticket}": "ticket",
         "GET /tickets/{ticket}/emails/{email}/attachments/{number}": "file",
     },
-    "status": {"GET /months/{month}": "month", "GET /budgets": "account", "GET /evidence": "account"},
+    "status": {
+        "GET /months/{month}": "month",
+        "GET /ticket-changes": "account",
+        "GET /budgets": "account",
+        "GET /evidence": "account",
+    },
 }
 """The same for the services, below /portal/accounts/{account}."""
 SIGN_IN_API = {

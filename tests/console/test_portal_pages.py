@@ -36,7 +36,7 @@ from tests.figures.replicas import replica_of
 from tests.figures.reported_story import strict_november
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
-from tests.sla.support_story import answered, opened
+from tests.sla.support_story import answered, opened, severity
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.usefixtures("kafka"), pytest.mark.smoke]  # Kafka cannot start after the browser
@@ -110,6 +110,7 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
 def figures_of(story, clock):
     api, replica = new_api("status"), replica_of(story)
     add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
+    api.include_router(account_routes(replica, clock))  # for the console
     with serve_api(api, "status"):
         yield
 
@@ -120,6 +121,30 @@ def test_a_late_response_is_not_rounded_down_to_its_deadline(services, read):
     story.at("2026-12-01 12:25").record(answered("2026-12-01 12:25", "T-000001"))
     with figures_of(story, services.clock):
         assert "Answered after 4 h 25 min · Due: 1 Dec 2026, 12:00 Late" in read("/")
+
+
+def test_a_ticket_shows_its_first_deadline_and_its_severities_to_customer_and_staff(services, read, tmp_path):
+    story = Story().at("2026-12-01 10:00")
+    story.record(started(), opened("2026-12-01 10:00", "down", "T-000001"))
+    story.at("2026-12-01 11:04").record(
+        severity("moderate", "2026-12-01 11:00", "T-000001"),
+        answered("2026-12-01 11:03", "T-000001"),
+        severity("down", "2026-12-01 11:04", "T-000001"),
+    )
+    lines = (
+        "Response first due: 1 Dec 2026, 11:00",
+        "1 Dec 2026, 11:00: severity changed from “down” to “moderate”. Response due 2 Dec 2026, 10:00.",
+        "1 Dec 2026, 11:04: severity changed from “moderate” to “down”.",
+    )
+    with figures_of(story, services.clock):
+        assert f"Answered after 1 h 3 min {' '.join(lines)} On time" in read("/")
+        assert " ".join(lines) in read("/tickets")
+        assert " ".join(lines) in read("/tickets/T-000001")
+        assert "severity changed" not in read("/tickets/T-000003")
+        staff = new_console(tmp_path, services.clock)
+        sign_in(staff)
+        page = " ".join(staff.get("/tickets/T-000001").text.split())
+        assert all(line in page for line in lines)
 
 
 def test_a_month_explains_its_downtime_its_missing_credit_and_the_right_to_terminate(services, read):

@@ -20,7 +20,7 @@ from shared.contracts.status.account_month import (
     Uptime,
 )
 from shared.figures.late_wording import late_locale, word_late_fact
-from shared.figures.month_wording import word_termination
+from shared.figures.month_wording import word_termination, word_ticket_changes
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.money import format_amount
@@ -80,7 +80,7 @@ class _Writer:
             "uptime": [self._uptime()],
             "credits": list(self._credits()),
             "outages": [part for one in subscriptions for part in self._outages(one)],
-            "responses": [self._responses(), *self._resolutions()],
+            "responses": [self._responses(), *self._resolutions(), *self._ticket_changes()],
             "quota": [self._quota(one, quota) for one in subscriptions for quota in one.quotas],
         }
         sections = [Section(self._text(name), its) for name, its in parts.items() if its]
@@ -281,6 +281,15 @@ class _Writer:
             notes = self._count_in_time("resolved_in_time", [its.outcome for _, its in tickets])
             yield Part(self._text("resolutions"), columns, rows, notes)
 
+    def _ticket_changes(self) -> Iterator[Part]:
+        rows = [
+            [Cell(one.ticket), Cell(line)]
+            for one in self._statement.responses
+            for line in word_ticket_changes(one.changes, self._locale.language, self._statement.zone)
+        ]
+        if rows:
+            yield Part(self._text("ticket_changes"), self._columns(ticket=30, change=140), rows)
+
     def _count_in_time(self, key: str, outcomes: Sequence[str]) -> list[str]:
         judged = [one for one in outcomes if one in ("met", "late", "missed")]
         return [self._text(key, met=judged.count("met"), all=len(judged))] if judged else []
@@ -289,6 +298,9 @@ class _Writer:
         self, ticket: FirstResponse, one: FirstResponse | Resolution, done_at: int | None
     ) -> list[Cell]:
         due = "" if one.due_at is None else self._text("due_at", time=self._instant(one.due_at))
+        kind = "response" if one is ticket else "resolution"
+        if ticket.changes and (first := ticket.changes.first_deadlines.get(kind)):
+            due = "; ".join(filter(None, (due, self._text("first_due_at", time=self._instant(first)))))
         taken = None if done_at is None else done_at - ticket.received_at
         return [
             self._ticket(ticket.ticket),

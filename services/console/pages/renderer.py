@@ -15,7 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from services.console.pages.forms import Form
 from shared.contracts.answer import Answer
 from shared.figures.late_wording import late_locale, word_late_fact
-from shared.figures.month_wording import word_termination, word_zero_credit
+from shared.figures.month_wording import word_termination, word_ticket_changes, word_zero_credit
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.time import format_instant, parse_instant
@@ -100,6 +100,7 @@ def _environment() -> Environment:
     environment.globals.update(asset=asset_url, languages=[read_locale(one, "layout") for one in LANGUAGES])
     environment.globals.update(late_locale=late_locale, word_late_fact=word_late_fact)
     environment.globals.update(word_termination=word_termination, word_zero_credit=word_zero_credit)
+    environment.globals.update(word_ticket_changes=word_ticket_changes)
     icons: Any = environment.get_template("layout/icons.html").module
     icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment

@@ -29,10 +29,10 @@ class Task(Struct, frozen=True):
     resolution_tone: str = ""
 
 
-def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], **query: Any) -> _T | None:
+def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
     """The service's answer; None from an older release that does not know the request."""
     try:
-        return service.call(endpoint, **query)
+        return service.call(endpoint, *ids, **query)
     except RequestRefused as refusal:
         if refusal.status not in IF_OFFERED:
             raise

@@ -12,6 +12,7 @@ from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
 from services.sla.figures.target_states import present_states
+from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.availability import (
     Availability,
     Span,
@@ -69,8 +70,15 @@ def read_account_month(replica: JournalReplica, account: str, month: date | None
             for name in sorted(ids.subscriptions)
         ]
         months = {each for _, subscription in subscriptions for each in _months(subscription, present)}
-        responses = [each for history, ids in owned for each in _responses(history, ids.tickets, month)]
-        late = replica.late_facts(account)
+        journal = TicketJournal(replica)
+        responses = [
+            one for history, ids in owned for one in _responses(history, journal, ids.tickets, month)
+        ]
+        late = [  # a credit that a move took back still needs its explanation
+            one
+            for one in replica.late_facts(account)
+            if one.credits or not one.ticket or not journal.has_moved(account, one.ticket)
+        ]
         return AccountMonth(
             account=account,
             month=month_name(month),
@@ -239,10 +247,13 @@ def _quotas(history: History, subscription: SubscriptionHistory, month: date) ->
         )
 
 
-def _responses(history: History, tickets: list[str], month: date) -> Iterator[FirstResponse]:
+def _responses(
+    history: History, journal: TicketJournal, tickets: list[str], month: date
+) -> Iterator[FirstResponse]:
     for name in tickets:
         ticket = history.tickets[name]
-        if calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone)) == month:
+        received_in = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
+        if received_in == month and not (ticket.withdrawn and journal.has_moved(ticket.account, name)):
             yield FirstResponse(
                 ticket=name,
                 subscription=ticket.subscription or None,
@@ -252,4 +263,5 @@ def _responses(history: History, tickets: list[str], month: date) -> Iterator[Fi
                 responded_at=ticket.response_at,
                 outcome=response_outcome(ticket, history.terms),
                 resolution=resolution_of(ticket),
+                changes=journal.read_changes(ticket.account, name),
             )

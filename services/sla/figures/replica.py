@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from sys import intern
 
 import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.late_facts.facts import Facts
+from services.sla.audit.late_facts.facts import Fact, Facts
 from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
@@ -50,6 +51,9 @@ class JournalReplica:
         self._projections: dict[int, SlaProjection] = {}
         self._accounts: dict[str, dict[int, AccountIds]] = defaultdict(dict)
         self._facts: dict[int, Facts] = defaultdict(Facts)
+        self._first_at: dict[int, str] = {}
+        """The account of the first ticket that was received at each instant."""
+        self._sharing: dict[int, set[str]] = {}
         self._listeners: list[Listener] = []
 
     def listen(self, listener: Listener) -> None:
@@ -64,11 +68,12 @@ class JournalReplica:
             self._projections = {history.partition: SlaProjection(history) for history in histories}
             self._facts = defaultdict(Facts, facts or {})
             self._accounts.clear()
+            self._first_at, self._sharing = {}, {}
             for number, projection in self._projections.items():
                 for name, subscription in projection.history.subscriptions.items():
                     self._ids(subscription.account, number).subscriptions.append(name)
                 for name, ticket in projection.history.tickets.items():
-                    self._ids(ticket.account, number).tickets.append(name)
+                    self._add_ticket(ticket.account, number, name, ticket.received_at)
 
     def apply(self, partition: int, offset: int, data: bytes, record: Record | None = None) -> None:
         """Applies a record of the journal, unless it was applied before. Without the `record` and its
@@ -91,7 +96,7 @@ class JournalReplica:
             if isinstance(event, SubscriptionStarted) and len(history.subscriptions) > subscriptions:
                 self._ids(event.account, partition).subscriptions.append(event.subscription)
             elif isinstance(event, TicketOpened) and len(history.tickets) > tickets:
-                self._ids(event.account, partition).tickets.append(event.ticket)
+                self._add_ticket(event.account, partition, event.ticket, int(event.received_at))
             if held is not None and history.held is None:
                 for correction in held.corrections.values():
                     self._notify(history, DecodedEntry(Instant(history.recorded_at), None, correction), ())
@@ -120,6 +125,18 @@ class JournalReplica:
         """What an account has, by journal partition. Call it within `reading`."""
         return self._accounts.get(account, {})
 
+    def accounts_sharing(self, received_at: int) -> Collection[str]:
+        """Those with a ticket that was received at an instant (ms), if there are several such tickets, as
+        after a move. Call it within `reading`."""
+        return self._sharing.get(received_at, ())
+
+    def facts_of(self, account: str) -> Iterator[tuple[History, AccountIds, list[Fact]]]:
+        """For each partition of an account, the facts that its history has applied. Call it within
+        `reading`."""
+        for number, ids in self.ids_of(account).items():
+            history, facts = self._projections[number].history, self._facts[number].of_account(account)
+            yield history, ids, [one for one in facts if one.offset <= history.position]
+
     def late_facts(self, account: str) -> list[LateFact]:
         """An account's late facts, under the terms that the vendor has promised. Raises Unavailable."""
         with self.reading() as histories:
@@ -128,6 +145,13 @@ class JournalReplica:
             return [
                 fact for one in promised for fact in find_late_facts(self._facts[one.partition], one, account)
             ]
+
+    def _add_ticket(self, account: str, partition: int, name: str, received_at: int) -> None:
+        self._ids(account, partition).tickets.append(name)
+        if received_at in self._first_at:
+            self._sharing.setdefault(received_at, {self._first_at[received_at]}).add(account)
+        else:
+            self._first_at[received_at] = intern(account)
 
     def _ids(self, account: str, partition: int) -> AccountIds:
         return self._accounts[account].setdefault(partition, AccountIds())

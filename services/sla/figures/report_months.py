@@ -11,6 +11,7 @@ from services.sla.audit.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
 from services.sla.figures.responses import resolution_of, response_outcome
+from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.credit_keys import granted_credits
 from services.sla.projections.fees import fee_between
@@ -41,6 +42,7 @@ def tally_account(replica: JournalReplica, account: str, present: date) -> Month
             (histories[number], list(ids.subscriptions), list(ids.tickets))
             for number, ids in replica.ids_of(account).items()
         ]
+    journal = TicketJournal(replica)
     for history, subscriptions, tickets in owned:
         for name in subscriptions:
             with replica.reading():
@@ -52,7 +54,7 @@ def tally_account(replica: JournalReplica, account: str, present: date) -> Month
                 _add_quota(months, history, subscription)
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             with replica.reading():
-                _add_responses(months, history, tickets[start : start + _TICKETS_AT_ONCE])
+                _add_responses(months, history, journal, tickets[start : start + _TICKETS_AT_ONCE])
     return {month: tally for month, tally in months.items() if month <= present}
 
 
@@ -137,9 +139,11 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
             used += minutes
 
 
-def _add_responses(months: Months, history: History, tickets: list[str]) -> None:
+def _add_responses(months: Months, history: History, journal: TicketJournal, tickets: list[str]) -> None:
     for name in tickets:
         ticket = history.tickets[name]
+        if ticket.withdrawn and journal.has_moved(ticket.account, name):
+            continue
         month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
         if (outcome := response_outcome(ticket, history.terms)) in COUNTED_OUTCOMES:
             add_count(months[month].responses, f"{ticket.severity} {outcome}", 1)

@@ -74,10 +74,15 @@ class ReportStore:
         self._present, self._zone = date.min, BUILT_IN.zone
         replica.listen(self._note_entry)
 
-    def _note_entry(self, _: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]) -> None:
+    def _note_entry(
+        self, history: History, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]
+    ) -> None:
         """Of a target's entry only what it causes matters: months and credits, which name their account."""
         if entry is not None and isinstance(entry.event, TermsPublished):
             self._terms_changed = True
+        if entry is not None and (ticket := history.tickets.get(getattr(entry.event, "ticket", ""))):
+            # The two halves of a move come in any order.
+            self._outdated.update(self._replica.accounts_sharing(ticket.received_at))
         for event in (entry and entry.event, *emitted):
             if (account := getattr(event, "account", None)) is not None:
                 self._outdated.add(account)

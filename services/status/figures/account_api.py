@@ -5,15 +5,16 @@ from __future__ import annotations
 from datetime import date
 from typing import Annotated
 
-from fastapi import APIRouter, Path
+from fastapi import APIRouter, Path, Query
 
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.consequences import read_consequences
 from services.sla.figures.monthly_list import list_month
 from services.sla.figures.replica import JournalReplica
+from services.sla.figures.ticket_journal import TicketJournal
 from services.status.evidence.signer import Signer
 from shared.clock import Clock
-from shared.contracts.status.account_month import AccountMonth, Consequences
+from shared.contracts.status.account_month import AccountMonth, Consequences, TicketChanges
 from shared.contracts.status.late_facts import LateFact
 from shared.web.api import AnyId
 
@@ -39,6 +40,16 @@ def account_routes(replica: JournalReplica, clock: Clock, signer: Signer | None 
             listed = list_month(account, owned, date.fromisoformat(f"{figures.month}-01"))
         signed_list = signer.sign(f"{listed.model_dump_json()}\n".encode())
         return figures.model_copy(update={"signed_list": signed_list.decode()})
+
+    @routes.get("/accounts/{account}/ticket-changes")
+    def show_ticket_changes(
+        account: AnyId, ticket: Annotated[list[AnyId], Query(default_factory=list, max_length=200)]
+    ) -> dict[str, TicketChanges]:
+        """First deadlines and changes of severity of those of the tickets that are the account's and have
+        any. `ticket` may be repeated."""
+        with replica.reading():
+            journal = TicketJournal(replica)
+            return {one: changes for one in ticket if (changes := journal.read_changes(account, one))}
 
     return routes
 

@@ -31,6 +31,7 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
         (wanted.assigned, _c.assignee.is_not(None)),
         (wanted.overdue, _overdue(now)),
         (wanted.waiting_for_customer, _OPEN & _c.waiting_for_customer),
+        (wanted.moved, _c.moved_to.is_not(None)),
     )
     for is_wanted, condition in conditions:
         if is_wanted is not None:

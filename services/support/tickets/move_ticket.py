@@ -106,11 +106,10 @@ def reassign_ticket(
         _leave_people_behind(connection, settings, old, people, get_ticket(connection, new))
     now = clock()
     record_event(connection, events.SeverityChanged(account, new, old.severity, now), clock)
-    keeps_times = closing_time_matters(connection)
-    withdrawn_at = Instant(old.received_at) if keeps_times else now  # or both would earn a late credit
-    record_event(connection, events.TicketWithdrawn(old.account, ticket, withdrawn_at), clock)
+    # As of its receipt: that takes back a late credit, and tells statements and reports that it has moved.
+    record_event(connection, events.TicketWithdrawn(old.account, ticket, Instant(old.received_at)), clock)
     if old.status == "closed":
-        closed_at = Instant(old.closed_at) if in_help_desk or keeps_times else now
+        closed_at = Instant(old.closed_at) if in_help_desk or closing_time_matters(connection) else now
         record_event(connection, events.TicketClosed(account, new, closed_at), clock)
     kept = ("waiting_for_customer", *_ASSIGNMENT)
     connection.execute(

@@ -126,6 +126,24 @@ class Resolution(Figures):
     outcome: ResponseOutcome
 
 
+class SeverityChange(Figures):
+    at: Time
+    before: Severity
+    severity: Severity
+    deadlines: dict[str, Time | None] = Field(
+        description="The new `response` and `resolution` deadline, where it moved one; null: lifted"
+    )
+
+
+class TicketChanges(Figures):
+    """How a ticket's severity and deadlines came to be what they are."""
+
+    first_deadlines: dict[str, Time] = Field(
+        description="The first `response` and `resolution` deadline, where it has another one now, or none"
+    )
+    severities: list[SeverityChange] = Field(description="In the order in which they were recorded")
+
+
 class FirstResponse(Figures):
     """The first response to a ticket that was received in the month."""
 
@@ -137,6 +155,7 @@ class FirstResponse(Figures):
     responded_at: Time | None
     outcome: ResponseOutcome
     resolution: Resolution | None = Field(default=None, description="Null without such a deadline")
+    changes: TicketChanges | None = Field(default=None, description="Null where there were none")
 
 
 class AccountMonth(Figures):
@@ -155,4 +174,6 @@ class AccountMonth(Figures):
 
 GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)
 GET_PORTAL_MONTH = Endpoint("GET", "/portal/accounts/{account}/months/{month}", AccountMonth)
+GET_TICKET_CHANGES = Endpoint("GET", "/accounts/{account}/ticket-changes", dict[str, TicketChanges])
+GET_PORTAL_CHANGES = Endpoint("GET", "/portal/accounts/{account}/ticket-changes", dict[str, TicketChanges])
 LIST_CONSEQUENCES = Endpoint("GET", "/accounts/{account}/consequences", list[Consequences])

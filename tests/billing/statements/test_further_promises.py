@@ -10,6 +10,7 @@ from tests.billing.statements.test_statements import read
 from tests.sla.other_terms import publish
 from tests.sla.projections.test_failed_requests import counted
 from tests.sla.story import instant, started
+from tests.sla.support_story import answered, opened, severity
 from tests.stored_terms import store_terms
 
 
@@ -44,3 +45,19 @@ def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
         "Resolved on time: 0 of 2.",
     ):
         assert part in text
+
+
+def test_it_has_a_tickets_first_deadline_and_its_changes_of_severity(billing, tmp_path_factory):
+    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
+        services.subscribe(started())
+        services.story.at("2026-11-02 10:00").record(opened("2026-11-02 10:00"))
+        services.story.at("2026-11-02 11:04").record(
+            severity("moderate", "2026-11-02 11:00"),
+            answered("2026-11-02 11:03"),
+            severity("down", "2026-11-02 11:04"),
+        )
+        services.pass_time("2026-12-01 07:00")
+        text = read(services.http)
+    assert "first due 2 Nov 2026, 11:00" in text
+    assert "2 Nov 2026, 11:00: severity changed from “down” to “moderate”. Response due 3 Nov 2026" in text
+    assert "2 Nov 2026, 11:04: severity changed from “moderate” to “down”." in text

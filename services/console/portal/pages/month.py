@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 from fastapi import APIRouter, Path
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.tickets import read_tickets
+from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import local_date, month_of
 from shared.contracts.billing.portal import (
     GET_OWN_ACCOUNT,
     LIST_OWN_CREDITS,
 )
-from shared.contracts.client import RequestRefused
-from shared.contracts.endpoint import Endpoint
 from shared.contracts.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
 from shared.contracts.status.budgets import LIST_PORTAL_BUDGETS
 from shared.locales.durations import format_downtime
@@ -26,7 +24,6 @@ from shared.terms.credit_periods import is_for_month, period_dates
 
 ROUTES = APIRouter()
 
-_T = TypeVar("_T")
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$")]
 
 
@@ -45,8 +42,8 @@ def _render(request: CustomerContext, month: date) -> Response:
     name, is_present = f"{month:%Y-%m}", month == month_of(today)
     if month > today:
         raise HTTPException(404)
-    own_month = request.start(lambda: _ask_status(request, GET_PORTAL_MONTH, name))
-    own_budgets = request.start(lambda: _ask_status(request, LIST_PORTAL_BUDGETS) if is_present else None)
+    own_month = request.start(lambda: ask_status(request, GET_PORTAL_MONTH, name))
+    own_budgets = request.start(lambda: ask_status(request, LIST_PORTAL_BUDGETS) if is_present else None)
     own_account = request.start(lambda: request.billing.call(GET_OWN_ACCOUNT, *request.own_ids()))
     own_credits = request.start(lambda: request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids()))
     figures, budgets, account, credits = own_month(), own_budgets() or [], own_account(), own_credits() or []
@@ -74,16 +71,6 @@ def _render(request: CustomerContext, month: date) -> Response:
         downtime=format_downtime,
         first_day=lambda period: (period_dates(period) or (month,))[0],
     )
-
-
-def _ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str) -> _T | None:
-    """None where the status service has never heard of the account."""
-    try:
-        return request.status.call(endpoint, *request.own_ids(*ids))
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return None
 
 
 def _list_ticket_ids(responses: list[FirstResponse], figures: AccountMonth | None) -> list[str]:

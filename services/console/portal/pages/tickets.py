@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any, TypeVar
 
 from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
@@ -11,18 +12,22 @@ from services.console.portal.customer_request import CustomerContext, CustomerRe
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.screens.tickets.timeline import split_quote
 from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from shared.contracts.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
 from shared.terms.wording.locale import terms_locale
 
 ROUTES = APIRouter(prefix="/tickets")
 
+_T = TypeVar("_T")
 _NAMED_MOST = 200
 
 
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
     found = request.support.call(LIST_OWN_TICKETS, request.account, limit=PAGE_LENGTH, after=after)
-    return request.render("tickets.html", is_first_page=not after, found=found)
+    changes = _read_changes(request, [one.ticket for one in found.tickets])
+    return request.render("tickets.html", is_first_page=not after, found=found, changes=changes)
 
 
 @ROUTES.api_route("/new", methods=["GET", "POST"])
@@ -56,7 +61,13 @@ def show(request: CustomerRequest, ticket: str) -> Response:
     found = request.support.call(GET_OWN_TICKET, *request.own_ids(ticket))
     if found.ticket != ticket:  # it was merged into that one
         return request.redirect(f"/tickets/{quote_path(found.ticket)}")
-    return request.render("ticket.html", ticket=found, split_quote=split_quote)
+    changes = _read_changes(request, [ticket]).get(ticket)
+    return request.render("ticket.html", ticket=found, changes=changes, split_quote=split_quote)
+
+
+def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketChanges]:
+    """While the status service is away there are none, and the page says that a part is missing."""
+    return request.unless_away(lambda: ask_status(request, GET_PORTAL_CHANGES, ticket=ids)) or {}
 
 
 @ROUTES.get("/{ticket}/files/{email}/{number}")
@@ -66,6 +77,16 @@ def download(request: CustomerRequest, ticket: str, email: str, number: int) -> 
     file = request.support.request("GET", address)
     headers = {"Content-Disposition": file.headers["Content-Disposition"]}
     return Response(file.body, media_type="application/octet-stream", headers=headers)
+
+
+def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
+    """None where the status service has never heard of the account, or is too old for the request."""
+    try:
+        return request.status.call(endpoint, *request.own_ids(*ids), **query)
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        return None
 
 
 def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:

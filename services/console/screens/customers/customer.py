@@ -126,7 +126,9 @@ def show(request: StaffRequest, account: str) -> Response:
     with Batch(request, request.support) as support:
         contacts = _or_empty(support.call(LIST_CONTACTS, account=account, unless=_MISSING))
         quotas = _or_empty(support.call(LIST_QUOTAS, account, unless=_MISSING))
-        tickets = _or_empty(support.call(LIST_TICKETS, account=account, limit=_SHOWN_MOST, unless=_MISSING))
+        tickets = _or_empty(
+            support.call(LIST_TICKETS, account=account, moved=False, limit=_SHOWN_MOST, unless=_MISSING)
+        )
 
     targets = sorted({target for one in sold() for target in one.targets})
     named = targets if len(targets) <= _NAMED_MOST else None

@@ -20,9 +20,11 @@ from services.console.screens.tickets.screen import (
 )
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.task import call_if_offered
 from shared.calendar import day_start, local_date
 from shared.contracts.billing.credits import GET_CREDIT, CreditRecordResponse
 from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.status.account_month import GET_TICKET_CHANGES
 from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
 from shared.contracts.support.tickets import (
     ADD_NOTE,
@@ -68,6 +70,9 @@ def show(request: StaffRequest, ticket: str) -> Response:
         if request.form.errors:
             return show(request, moved_to)  # with what was typed
         return request.redirect(_address(moved_to), request.locale.text("merged", ticket=ticket))
+    changes = request.start(
+        lambda: call_if_offered(request.status, GET_TICKET_CHANGES, details.account, ticket=ticket)
+    )
     return request.render(
         "ticket.html",
         ticket=details,
@@ -86,6 +91,7 @@ def show(request: StaffRequest, ticket: str) -> Response:
         mergeable=_list_mergeable(request, details),
         worked=sum(entry.minutes for entry in details.work),
         credit=_find_late_credit(request, details),
+        changes=(changes() or {}).get(ticket),
     )
 
 

@@ -26,7 +26,7 @@ VIEWS: dict[str, dict[str, Any]] = {
     "overdue": {"overdue": True},
     "waiting_for_customer": {"waiting_for_customer": True},
     "closed": {"status": "closed"},
-    "all": {},
+    "all": {"moved": False},
 }
 """What each view asks of support's API."""
 

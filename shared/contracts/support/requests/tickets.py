@@ -178,6 +178,7 @@ class TicketFilter(BaseModel):
     waiting_for_customer: bool | None = Field(
         default=None, description="Whether it is open, and the customer is to write next"
     )
+    moved: bool | None = Field(default=None, description="Whether it was moved, or merged into another")
     q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
         default="",
         description="Words, or parts of words, that all stand in the ticket: in its id, account, subject, "

@@ -1,0 +1,130 @@
+"""What the journal says about tickets and the projection forgets: moves, and changes of severity."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from services.sla.audit.late_facts.facts import Fact
+from services.sla.audit.late_facts.rebuild import rebuild_ticket
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.history import History
+from services.sla.projections.tickets import Tickets
+from services.sla.projections.timeline import NEVER
+from shared.contracts.status.account_month import SeverityChange, TicketChanges
+from shared.events import FirstResponseSent, SeverityChanged, TicketOpened, TicketWithdrawn
+from shared.time import MINUTE
+
+_MOVE_MS = 5 * MINUTE
+"""The events of one move reach the journal partitions of both accounts within this time."""
+
+
+class _Ticket(Struct, eq=False):
+    """A ticket's facts, beginning with its `opening`. `opened` and `withdrawn` are when these were recorded
+    (ms); `is_void`: it was withdrawn as of its receipt."""
+
+    history: History
+    opening: TicketOpened
+    facts: list[Fact]
+    opened: int
+    withdrawn: int = NEVER
+    is_void: bool = False
+    responses: set[int] = set()
+
+
+class _Account(Struct):
+    """An account's tickets by id, and by when they were received (ms) in the order of their openings."""
+
+    named: dict[str, _Ticket] = {}
+    received: dict[int, list[_Ticket]] = {}
+
+
+class TicketJournal:
+    """Call it within `replica.reading`. It decodes each account's facts once, so make one for each answer."""
+
+    def __init__(self, replica: JournalReplica) -> None:
+        self._replica, self._accounts = replica, dict[str, _Account]()
+
+    def has_moved(self, account: str, name: str) -> bool:
+        """Whether another ticket stands for this one now, usually another customer's."""
+        return (own := self._read(account).named.get(name)) is not None and self._is_replaced(own)
+
+    def read_changes(self, account: str, name: str) -> TicketChanges | None:
+        """None where neither severity nor deadline has changed. A ticket that came back to its customer, or
+        went to another of their subscriptions, keeps what it had under its earlier ids."""
+        if (own := self._read(account).named.get(name)) is None:
+            return None
+        its = self._read(account).received[own.opening.received_at]
+        earlier = [one for one in its[: its.index(own)] if one.withdrawn <= own.opened + _MOVE_MS]
+        earlier = [one for one in earlier if _has_response_of(own, one) and self._is_replaced(one)]
+        if not earlier and not any(isinstance(one.event, SeverityChanged) for one in own.facts):
+            return None
+        first: dict[str, int] = {}
+        changes: list[SeverityChange] = []
+        for each in (*earlier, own):
+            listed = {(one.at, one.severity) for one in changes}  # a move publishes severities again
+            for change, deadlines in _replay_severities(each):
+                first = deadlines | first
+                present = changes[-1].severity if changes else None
+                if change and change.severity != present and (change.at, change.severity) not in listed:
+                    changes.append(change)
+        first = {kind: at for kind, at in first.items() if at != deadlines.get(kind)}
+        return TicketChanges(first_deadlines=first, severities=changes) if first or changes else None
+
+    def _is_replaced(self, old: _Ticket) -> bool:
+        """No event says "moved". A move opens a ticket with the same receipt and response, and withdraws the
+        old one as of its receipt; release 0.3.0 and earlier ones often dated that at the move. A withdrawal
+        alone, whatever its date, must not make a missed deadline vanish."""
+        received_at = old.opening.received_at
+        return any(
+            (old.is_void and not new.is_void and (account != old.opening.account or new.opened > old.opened))
+            or (new.opened > old.opened and abs(new.opened - old.withdrawn) <= _MOVE_MS)
+            for account in self._replica.accounts_sharing(received_at)
+            for new in self._read(account).received.get(received_at, ())
+            if _has_response_of(new, old)
+        )
+
+    def _read(self, account: str) -> _Account:
+        if account in self._accounts:
+            return self._accounts[account]
+        found = self._accounts[account] = _Account()
+        for history, ids, facts in self._replica.facts_of(account):
+            accepted, tickets = set(ids.tickets), found.named
+            for fact in facts:
+                if (one := tickets.get(getattr(event := fact.event, "ticket", ""))) is not None:
+                    one.facts.append(fact)
+                    if isinstance(event, FirstResponseSent) and event.at >= one.opening.received_at:
+                        one.responses.add(event.at)
+                    elif isinstance(event, TicketWithdrawn) and one.withdrawn == NEVER:
+                        one.withdrawn, one.is_void = fact.recorded_at, event.at == one.opening.received_at
+                elif isinstance(event, TicketOpened) and event.ticket in accepted:
+                    tickets[event.ticket] = _Ticket(history, event, [fact], fact.recorded_at)
+                    found.received.setdefault(event.received_at, []).append(tickets[event.ticket])
+        return found
+
+
+def _has_response_of(new: _Ticket, old: _Ticket) -> bool:
+    return not old.responses or min(old.responses) in new.responses
+
+
+def _replay_severities(ticket: _Ticket) -> Iterator[tuple[SeverityChange | None, dict[str, int]]]:
+    """The promised deadlines (ms) at the opening, and each change of severity with those after it."""
+    history, before = ticket.history, ticket.opening.severity
+    state = history.tickets[ticket.opening.ticket]
+    terms = Tickets(history).terms_of(state) if state.covered else None
+
+    def read_deadlines(count: int) -> dict[str, int]:
+        if terms is None or not history.terms.is_promised(terms.version):
+            return {}
+        then = rebuild_ticket(ticket.facts[:count], (), terms, ticket.facts[count - 1].recorded_at)
+        both = {"response": then, "resolution": then.resolution}
+        return {kind: one.due_at for kind, one in both.items() if one and one.due_at < NEVER}
+
+    yield None, (old := read_deadlines(1))
+    for count, fact in enumerate(ticket.facts, 1):
+        if isinstance(event := fact.event, SeverityChanged) and event.severity != before:
+            new = read_deadlines(count)
+            moved = {kind: new.get(kind) for kind in old | new if old.get(kind) != new.get(kind)}
+            yield SeverityChange(at=event.at, before=before, severity=event.severity, deadlines=moved), new
+            before, old = event.severity, new
