@@ -11,6 +11,7 @@ from unittest.mock import patch
 
 from bench import (
     billing_rest,
+    count_backfill,
     disk,
     explain,
     figures,
@@ -137,6 +138,10 @@ def _outage_import(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Lin
     yield alone(outage_import.measure)
 
 
+def _count_backfill(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    yield alone(count_backfill.measure)
+
+
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield from explain.measure(settings, subscriptions=chosen.customers)
     yield from explain.measure_growth(settings)
@@ -173,6 +178,7 @@ PARTS = {
     "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "outage-import": Part(_outage_import, (outage_import.rows,)),
+    "count-backfill": Part(_count_backfill, (count_backfill.rows,)),
     "replay": Part(_replay, (year.rows,), ("years",)),
     "explain": Part(_explain, (explain.rows,), ("customers",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),

@@ -17,8 +17,10 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
+from services.sla.audit.journal import JournalMissing, KafkaJournal, has_reached_rules
 from services.sla.projections.failed_requests import check_count
 from shared.choices import COUNTS_WARNING, V2_TERMS_WARNING
+from shared.clock import wall_clock
 from shared.errors import OperatorError
 from shared.events import (
     ClockAdvanced,
@@ -38,13 +40,15 @@ from shared.events import (
     TermsPublished,
 )
 from shared.events.codec import Undecodable, decode_event, encode
+from shared.events.count_batches import batch_counts, is_backfill
 from shared.kafka.cloudevents import PUBLISH_SOURCE, event_headers
 from shared.kafka.ordered_producer import count_partitions, split_by_partition
-from shared.kafka.permissions import PERMISSION_ERRORS, Access, explain_error
+from shared.kafka.permissions import PERMISSION_ERRORS, Access, PermissionMissing, explain_error
 from shared.kafka.publish import send_record, service_broker
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.terms.drafts.draft_json import DraftInvalid
+from shared.time import MINUTE, format_instant
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
@@ -52,6 +56,8 @@ from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
 from shared.web.author import current_author
 
 _MAX_UNACKNOWLEDGED = 2_000
+_CLOCK_DIFFERENCE_MS = MINUTE
+_FIRST_RULES_WITH_COUNT_BATCHES = 7
 
 
 class Unpublishable(OperatorError):
@@ -93,11 +99,28 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
     ensure_topics(settings, Access("operator", "publishes", writes=writes))
+    if is_backfill(events, wall_clock()) and _may_batch_counts(settings):
+        events = batch_counts(events)
     try:
         count = asyncio.run(publish_events(settings, events, PUBLISH_SOURCE))
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
     click.echo(f"{count} events published")
+
+
+def _may_batch_counts(settings: KafkaSettings) -> bool:
+    """False while the SLA service is an earlier release. An operator's login may not read the journal, which
+    tells that; then there is only a warning."""
+    try:
+        if has_reached_rules(KafkaJournal(settings), _FIRST_RULES_WITH_COUNT_BATCHES):
+            return True
+    except (JournalMissing, PermissionMissing):
+        doubt = "the counts form a batch, which needs an SLA service newer than Garant 0.3.0"
+        click.echo(f"warning: {doubt}. Without access to sla.journal, that could not be checked.", err=True)
+        return True
+    effect = "so there is no batch: each count for a closed month revises it, and thousands take minutes"
+    click.echo(f"warning: the journal was last written by Garant 0.3.0 or earlier, {effect}.", err=True)
+    return False
 
 
 def _warn_of_targets(events: Iterable[Event]) -> None:
@@ -136,7 +159,7 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
             )
-        if isinstance(event, RequestsCounted) and (problem := check_count(event)):
+        if isinstance(event, RequestsCounted) and (problem := check_count(event) or _check_end(event)):
             raise Unpublishable(f"line {number}: {problem}. Nothing was published.")
         for at, reason in _find_left_out(json.loads(line), event):
             key = ".".join(step for step in at if isinstance(step, str))
@@ -146,6 +169,18 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
                 click.echo(f"warning: {mistake}. It is left out.", err=True)
         events.append(event)
     return events
+
+
+def _check_end(count: RequestsCounted) -> str | None:
+    """Refuses a count that ends in the future: it would overrule the probes until then. One without requests
+    may, because it withdraws such a count. The projection accepts both, since histories keep their bytes."""
+    now = wall_clock()
+    if count.total == 0 or count.until <= now + _CLOCK_DIFFERENCE_MS:
+        return None
+    return (
+        f"the count ends in the future, at {format_instant(count.until)}, and it is {format_instant(now)}. "
+        "Publish it when its interval is over, or check `until`, its time zone and this machine's clock"
+    )
 
 
 def _find_left_out(written: dict[str, Any], event: Event) -> Iterator[tuple[KeyPath, str]]:

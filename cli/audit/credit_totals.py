@@ -60,6 +60,8 @@ class CreditTotals:
             if corrections:
                 yield f"\n{heading}"
                 yield from _columns((one.target, one.state, _span(one, zone)) for one in corrections)
+        if history.held and (counts := len(history.held.corrections) - len(listed[_HELD])):
+            yield f"\nCounts of requests that are left out, because the file ends within a batch: {counts}"
 
 
 def describe_credits(credits: Sequence[Credit]) -> Iterator[str]:

@@ -2827,8 +2827,8 @@ components:
       - hours
     ImportBatch:
       title: ImportBatch
-      description: So many different corrections have this `id`. They take effect together once all have arrived,
-        or five minutes after the last that did.
+      description: So many different corrections, or counts of requests, have this `id`. They take effect together
+        once all have arrived, or five minutes after the last that did.
       type: object
       properties:
         id:
@@ -3768,6 +3768,11 @@ components:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+        batch:
+          anyOf:
+          - $ref: '#/components/schemas/ImportBatch'
+          - type: 'null'
+          default: null
       required:
       - type
       - target

@@ -97,6 +97,7 @@ class Publisher:
                 for one in counts:
                     key = one.target.encode()
                     outgoing[partition_of(key, partitions)].append(self._outgoing(one, one.until, key))
+                    await asyncio.sleep(0)  # so that checks can start on time
                 await append_to_partitions(broker, topic, outgoing)
         except Exception as error:
             await self.stop()

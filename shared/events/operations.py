@@ -6,8 +6,8 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from shared.choices import State
 from shared.events.fields import Id, Text
-from shared.events.probe import State
 from shared.time import Instant
 
 
@@ -26,8 +26,8 @@ class MaintenanceCancelled(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class ImportBatch(Struct, frozen=True):
-    """So many different corrections have this `id`. They take effect together once all have arrived, or five
-    minutes after the last that did."""
+    """So many different corrections, or counts of requests, have this `id`. They take effect together once
+    all have arrived, or five minutes after the last that did."""
 
     id: Id
     size: Annotated[int, Meta(ge=1, le=2**31 - 1)]

@@ -8,6 +8,7 @@ from msgspec import Meta, Struct, field
 
 from shared.choices import State as State
 from shared.events.fields import Error, Id, Text
+from shared.events.operations import ImportBatch
 from shared.time import Instant
 
 MAX_CHECKS, MAX_LOCATIONS = 100, 20
@@ -156,7 +157,7 @@ class TargetsObserved(Struct, frozen=True, tag=True, tag_field="type"):
     through: Instant
 
 
-class RequestsCounted(Struct, frozen=True, tag=True, tag_field="type"):
+class RequestsCounted(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """So many requests reached the target in an interval, and so many of them failed."""
 
     target: Id
@@ -164,6 +165,7 @@ class RequestsCounted(Struct, frozen=True, tag=True, tag_field="type"):
     until: Instant
     total: RequestCount
     failed: RequestCount
+    batch: ImportBatch | None = None
 
 
 ProbeEvent = TargetDeclared | ProbeResults | ProbeResult

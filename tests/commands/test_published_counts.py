@@ -1,11 +1,25 @@
 """Counts of requests in `garant publish` and `garant verify`."""
 
+import asyncio
+from datetime import date
 from types import SimpleNamespace
 
 import pytest
 
 from cli.audit.published_changes import read_changes
-from cli.publish import Unpublishable, read_events
+from cli.publish import Unpublishable, publish_events, publish_lines, read_events
+from services.sla.projections import rules_version
+from shared.clock import wall_clock
+from shared.events import ImportBatch, RequestsCounted, terms_event
+from shared.events.codec import decode_event, encode
+from shared.events.count_batches import is_backfill
+from shared.kafka.permissions import permission_missing
+from shared.time import HOUR, MINUTE, SECOND, Instant
+from shared.topics import JOURNAL, MONTHS, UPTIME_CHANGES
+from tests.sla.other_terms import promise, uptime
+from tests.sla.projections.test_failed_requests import counted
+from tests.sla.service import published, replayed, sla_service, values
+from tests.sla.story import instant, started
 
 LINE = (
     b'{"type":"RequestsCounted","target":"app","from":"2026-11-02T09:00:00Z","until":"2026-11-02T10:00:00Z",'
@@ -29,6 +43,69 @@ def test_a_count_is_read_without_a_warning(capsys):
 def test_an_impossible_count_is_refused_with_its_line(right, wrong, reason):
     with pytest.raises(Unpublishable, match=f"line 2: .*{reason}.* Nothing was published"):
         read_events([LINE, LINE.replace(right, wrong)])
+
+
+def ending_in(ms, total=1):
+    now = wall_clock()
+    return RequestsCounted("app", Instant(now - 9 * HOUR), Instant(now + ms), total, 0)
+
+
+@pytest.mark.parametrize("ahead", [2 * MINUTE, 72 * 365 * 24 * HOUR])
+def test_a_count_that_ends_in_the_future_is_refused_with_its_line(ahead):
+    with pytest.raises(
+        Unpublishable, match=r"line 2: .*future.*when its interval is over.* Nothing was publ"
+    ):
+        publish_lines([LINE, encode(ending_in(ahead))])
+
+
+def test_clocks_may_differ_a_little_and_a_count_of_the_future_can_be_withdrawn():
+    counts = [ending_in(50 * SECOND), ending_in(72 * 365 * 24 * HOUR, total=0)]
+    assert read_events(map(encode, counts)) == counts
+
+
+def test_only_several_old_counts_without_a_batch_are_a_backfill():
+    old, timely = ending_in(-2 * HOUR), ending_in(-50 * MINUTE)
+    own = RequestsCounted("db", old.since, old.until, 1, 0, ImportBatch("mine", 1))
+    files = [old, old, timely], [old, timely, timely], [old, old, own]
+    assert [is_backfill(one, wall_clock()) for one in files] == [True, False, False]
+
+
+BACKFILL = [
+    counted(instant("2026-11-10 00:00") + number * HOUR, 60, 10, 5, f"app-{number % 3}")
+    for number in range(6)
+]
+
+
+@pytest.mark.parametrize(("rules", "revisions"), [(7, 1), (6, 6)])
+async def test_a_backfill_revises_a_month_once_unless_the_sla_service_would_ignore_its_batch(
+    topics, monkeypatch, capsys, rules, revisions
+):
+    monkeypatch.setattr(rules_version, "RULES_VERSION", rules)
+    terms = terms_event("t", date(2026, 11, 1), False, promise(uptime(measure="requests")))
+    subscription = started(targets=("app-0", "app-1", "app-2"), starts_on="2026-11-01")
+    await publish_events(topics, [terms, subscription], "/test")
+
+    def count_revisions():
+        return sum(b'"month":"2026-11"' in one for one in set(values(topics, MONTHS)))
+
+    async with sla_service(topics) as service:
+        await service.until(lambda: any(b"TermsPublished" in one for one in values(topics, JOURNAL)))
+        before = await service.until(count_revisions)
+        await asyncio.to_thread(publish_lines, map(encode, BACKFILL))
+        await service.until(lambda: any(b'"down_ms":10800000' in one for one in values(topics, MONTHS)))
+    assert count_revisions() - before == revisions
+    assert ("there is no batch" in capsys.readouterr().err) == (rules == 6)
+    assert published(topics) == replayed(topics)
+
+
+def test_a_backfill_is_a_batch_with_a_warning_where_the_journal_cannot_be_read(topics, monkeypatch, capsys):
+    def refuse(*_):
+        raise permission_missing(topics, "read sla.journal")
+
+    monkeypatch.setattr("cli.publish.has_reached_rules", refuse)
+    publish_lines(map(encode, BACKFILL))
+    assert [decode_event(one).batch.size for one in values(topics, UPTIME_CHANGES)] == [6] * 6
+    assert "could not be checked" in capsys.readouterr().err
 
 
 def test_verify_lists_the_counts_of_each_producer_in_one_line():

@@ -1,10 +1,15 @@
-"""When the corrections of an import begin to count."""
+"""When the corrections of an import, and the counts of a backfill, begin to count."""
 
 from dataclasses import dataclass, field
 
 from tests.oracle.history import Event
 
 MINUTE = 60_000
+WAITS_FOR = {
+    "DowntimeCorrected": ("DowntimeCorrected", "RequestsCounted"),
+    "RequestsCounted": ("RequestsCounted",),
+}
+STATED = ("target", "starts_at", "ends_at", "state", "from", "until", "total", "failed")
 
 
 @dataclass
@@ -15,10 +20,15 @@ class WaitingCorrections:
 
     def admit(self, event: Event, now: int) -> list[Event]:
         """The events that count from the entry of `event` on."""
-        targets = {one["target"] for one in self.corrections}
-        if event["type"] == "DowntimeCorrected" and (event.get("batch") or event["target"] in targets):
+        before = WAITS_FOR.get(event["type"], ())
+        targets = {one["target"] for one in self.corrections if one["type"] in before}
+        if before and (event.get("batch") or event["target"] in targets):
+            batches = [one["batch"] for one in self.corrections if one.get("batch")]
+            oldest = [batch for batch in batches if not self._is_whole(batch)][:1]
             self.corrections.append(event)
-            if event.get("batch"):
+            if event.get("batch") and (
+                event["type"] == "DowntimeCorrected" or oldest in ([], [event["batch"]])
+            ):
                 self.last_at, self.clocks = now, []
             is_over = all(self._is_whole(one["batch"]) for one in self.corrections if one.get("batch"))
         elif event["type"] == "ClockAdvanced" and self.corrections and now >= self.last_at + 4 * MINUTE:
@@ -33,5 +43,5 @@ class WaitingCorrections:
 
     def _is_whole(self, batch: Event) -> bool:
         own = [one for one in self.corrections if one.get("batch") == batch]
-        different = {(one["target"], one["starts_at"], one["ends_at"], one["state"]) for one in own}
+        different = {tuple(map(one.get, STATED)) for one in own}
         return bool(len(different) >= batch["size"])

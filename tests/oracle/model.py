@@ -119,6 +119,8 @@ Imports
 45. Corrections in a batch wait until no batch lacks any, and so do later corrections of their targets. The
     wait also ends at a ClockAdvanced that comes a minute or more after the first one that came four minutes
     or more after the last correction in a batch. Then all count as the event of that entry.
+46. Counts in a batch wait in the same way, and so do later counts and corrections of their targets. A count
+    restarts the four minutes only if no batch that began before its own lacks anything.
 """
 
 from collections.abc import Iterable

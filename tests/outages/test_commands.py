@@ -15,7 +15,7 @@ from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
-from services.sla.audit.outage_import.run import _knows_batches
+from services.sla.audit.journal import has_reached_rules
 from services.sla.journal_entries import RULES as RULES_HEADER
 from shared.errors import OperatorError
 from shared.events import SubscriptionStarted, TargetStateChanged
@@ -151,7 +151,7 @@ def test_an_import_has_no_batches_while_an_earlier_release_may_write_the_journal
     journal = SimpleNamespace(
         partition_sizes=lambda: {0: len(records)}, read_partition=lambda _, start: records[start:]
     )
-    assert _knows_batches(journal) is expected
+    assert has_reached_rules(journal, 6) is expected
 
 
 def count_records(topics):

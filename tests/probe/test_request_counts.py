@@ -6,9 +6,11 @@ from math import inf, nan
 import pytest
 
 from services.probe.config import parse
+from services.probe.prometheus import request_feed
 from services.probe.prometheus.request_counts import read_counts
 from services.probe.prometheus.request_feed import RequestFeed
 from shared.errors import OperatorError
+from shared.time import format_instant, parse_instant
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.probe.test_prometheus import NOW, configuration, serving
 
@@ -104,3 +106,32 @@ async def test_no_interval_is_lost_while_something_is_away_nor_by_a_restart(away
     assert [(one.since, one.until, one.total, one.failed) for one in published] == [
         (end - STEP, end, 20, 2) for end in range(NOW, NOW + 72 * STEP, STEP)
     ]
+    assert [one.batch and one.batch.size for one in published] == [70] * 70 + [None] * 2
+
+
+@pytest.mark.parametrize(
+    ("at_once", "readable", "sizes"), [(20_000, 150, [150]), (100, 150, [120, 30]), (20_000, 130, [120])]
+)
+async def test_a_catch_up_is_one_batch_unless_it_is_too_large_or_a_query_fails(
+    at_once, readable, sizes, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(request_feed, "_COUNTS_AT_ONCE", at_once)
+    sent, path, start = [], tmp_path / "position", NOW - 150 * STEP
+    path.write_text(format_instant(start))
+
+    def respond(form):
+        first, last = (int(float(form[name][0])) for name in ("start", "end"))
+        points = [[at, "1" if "code" in form["query"][0] else "10"] for at in range(first, last + 1, 300)]
+        body = {"status": "success", "data": {"result": [{"metric": {"target": "app"}, "values": points}]}}
+        return 200 if last * 1_000 <= start + readable * STEP else 503, json.dumps(body)
+
+    async def publish(counts):
+        sent.append(counts)
+
+    feed = RequestFeed(path, publish, lambda: NOW + STEP - 1)
+    async with serving(respond) as (port, _):
+        (source,) = configuration(f"http://127.0.0.1:{port}", requests=QUERIES).prometheus
+        await feed.catch_up(source, source.requests, {"app"})
+    assert [[one.batch.size for one in counts] for counts in sent] == [[size] * size for size in sizes]
+    assert parse_instant(path.read_text().strip()) == start + sum(sizes) * STEP
+    assert bool(feed.problems) == (readable < 150)

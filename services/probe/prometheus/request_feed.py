@@ -16,17 +16,20 @@ import structlog
 from services.probe.config import Configuration
 from services.probe.prometheus.config import PrometheusLocation, RequestQueries
 from services.probe.prometheus.credentials import load_server
-from services.probe.prometheus.request_counts import fetch_sums, read_counts
+from services.probe.prometheus.request_counts import Counts, fetch_sums, read_counts
 from shared.choices import COUNTS_WARNING
 from shared.clock import Clock, wall_clock
 from shared.errors import OperatorError
 from shared.events import RequestsCounted
+from shared.events.count_batches import batch_counts, is_backfill
 from shared.security.private_files import write_atomically
 from shared.time import SECOND, format_instant, parse_instant
 
 log = structlog.get_logger()
 
 _INTERVALS_AT_ONCE = 60
+_COUNTS_AT_ONCE = 20_000
+"""A catch-up publishes what it has read once it has so many counts, which limits its memory."""
 _MAX_PROBLEMS = 20
 
 
@@ -77,14 +80,11 @@ class RequestFeed:
                 self.problems = ["waiting for the targets from Kafka"]
                 return
             due = range(queries.last_end(position) + step, last + 1, step)
-            for first in range(0, len(due), _INTERVALS_AT_ONCE):
-                ends = due[first : first + _INTERVALS_AT_ONCE]
-                sums = await fetch_sums(load_server(source), queries, ends, source.timeout_s)
-                counts = read_counts(*sums, ends, targets, self._seen)
-                problems = counts.problems | problems
-                await self._publish(counts.events)
+            while due:
+                counts, due = await self._fetch_counts(source, queries, targets, due)
+                problems, events = counts.problems | problems, counts.events
+                await self._publish(batch_counts(events) if is_backfill(events, self._clock()) else events)
                 if counts.read_until:
-                    self._seen.update(counts.read_until)
                     position = max(counts.read_until.values())
                     await asyncio.to_thread(self._write_position, position)
         except (OperatorError, OSError) as error:
@@ -93,6 +93,27 @@ class RequestFeed:
         for one in self.problems:
             if one not in before:
                 log.warning("requests.problem", problem=one, since=format_instant(problems[one]))
+
+    async def _fetch_counts(
+        self, source: PrometheusLocation, queries: RequestQueries, targets: Container[str], due: range
+    ) -> tuple[Counts, range]:
+        """Returns the counts of as many `due` intervals as one batch takes, and the intervals that are left.
+        Raises only if none could be read, so that a query that keeps failing holds back no earlier count."""
+        found, left = Counts(), due
+        while left and len(found.events) < _COUNTS_AT_ONCE:
+            ends = left[:_INTERVALS_AT_ONCE]
+            try:
+                sums = await fetch_sums(load_server(source), queries, ends, source.timeout_s)
+            except OperatorError:
+                if left == due:
+                    raise
+                break
+            counts, left = read_counts(*sums, ends, targets, self._seen), left[_INTERVALS_AT_ONCE:]
+            self._seen.update(counts.read_until)
+            found.events += counts.events
+            found.read_until |= counts.read_until
+            found.problems = counts.problems | found.problems
+        return found, left
 
     def _read_position(self, default: int) -> int:
         if not self._path.exists():

@@ -19,6 +19,7 @@ from shared.events import (
     Event,
     MaintenanceAnnounced,
     MaintenanceCancelled,
+    RequestsCounted,
     TargetStateChanged,
 )
 from shared.events.codec import (
@@ -76,7 +77,7 @@ class ReplayedCredit(Struct, frozen=True):
     entries: int
     """How many journal entries were replayed."""
     target_events: dict[str, list[JournalledEvent]]
-    """By target: changes of state, corrections and maintenance, in the order of the journal."""
+    """By target: changes of state, corrections, maintenance and batched counts, in journal order."""
     causes: dict[int, RevisionCause]
     """By the offset of the entry."""
     revisions: list[bytes] | None
@@ -192,14 +193,16 @@ class EventFinder:
 
 
 def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
-    """Returns the target and the event, if a journal record has a change of state, a correction or
-    maintenance."""
+    """Returns the target and the event, if a journal record has a change of state, a correction,
+    maintenance, or a count of requests in a batch."""
     if _OBSERVED in (record.value or b""):
         return None  # most of the journal: that nothing has changed
     journalled = _decode_journalled(record)
     if journalled is not None and isinstance(
         journalled.event, TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled
     ):
+        return journalled.event.target, journalled
+    if journalled is not None and isinstance(journalled.event, RequestsCounted) and journalled.event.batch:
         return journalled.event.target, journalled
     return None
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Protocol
 
+from services.sla.journal_entries import RULES
 from shared.errors import OperatorError
 from shared.kafka.blocking_reader import Record, partition_offsets, read_partition
 from shared.settings import KafkaSettings
@@ -49,3 +50,11 @@ class KafkaJournal:
 
     def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
         return read_partition(self.settings, JOURNAL, partition, start)
+
+
+def has_reached_rules(journal: Journal, version: int) -> bool:
+    """False while the SLA service may still have rules before `version`. A service that ignores a batch
+    applies it one by one, and a replay by today's rules would not give the revisions that it has published.
+    Raises the errors of `journal`."""
+    last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
+    return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)

@@ -10,6 +10,7 @@ from services.sla.audit.credit_revisions import CreditRevision, ReplayedCredit
 from services.sla.projections.availability import (
     SubscriptionView,
 )
+from services.sla.projections.held_corrections import HeldEvent
 from services.sla.projections.spans import by_month
 from services.sla.projections.subscriptions import all_targets
 from services.sla.projections.timeline import NEVER
@@ -55,7 +56,7 @@ def list_revisions(
         credit = revision.credit
         cause = replay.causes.get(credit.journal.offset)
         recorded_at, event = (cause.recorded_at, cause.event) if cause else (None, None)
-        batch: list[events.DowntimeCorrected] = []
+        batch: list[HeldEvent] = []
         is_first = before is None or credit.journal.offset != before.journal.offset
         if cause and is_first and any(cause.previous_at < at <= cause.recorded_at for at in due):
             event = events.ClockAdvanced()
@@ -67,11 +68,9 @@ def list_revisions(
         yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
 
 
-def _find_batch(
-    view: SubscriptionView, replay: ReplayedCredit, offset: int
-) -> list[events.DowntimeCorrected]:
+def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> list[HeldEvent]:
     """The subscription's part of the batch that took effect at the entry `offset`, if one did: that entry is
-    the batch's last correction, which may be about any target, or the end of the wait for it. Before it come
+    the batch's last event, which may be about any target, or the end of the wait for it. Before it come
     the other corrections of that time, which may have waited with it."""
     cause = replay.causes[offset]
     if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
@@ -80,7 +79,7 @@ def _find_batch(
         (one.offset, one.recorded_at, one.event)
         for target in all_targets(view.subscription)
         for one in replay.target_events.get(target, ())
-        if isinstance(one.event, events.DowntimeCorrected) and one.offset <= offset
+        if isinstance(one.event, HeldEvent) and one.offset <= offset
     )
     batched = [one for one in own if one[2].batch]
     if not batched or batched[-1][1] < cause.recorded_at - DAY:
@@ -90,11 +89,16 @@ def _find_batch(
     return [event for _, _, event in (*meanwhile, *batch)]
 
 
-def _describe_batch(batch: Sequence[events.DowntimeCorrected], start: int, end: int) -> str:
-    """Names the import with its outages between `start` and `end` (ms), and the other corrections there."""
-    inside = [one for one in batch if one.starts_at <= end and start <= one.ends_at]
+def _describe_batch(batch: Sequence[HeldEvent], start: int, end: int) -> str:
+    """Names the backfill, or the import with its outages between `start` and `end` (ms), and the other
+    corrections there."""
+    corrections = (one for one in batch if isinstance(one, events.DowntimeCorrected))
+    inside = [one for one in corrections if one.starts_at <= end and start <= one.ends_at]
     outages = sorted({(one.starts_at, one.target) for one in inside if one.batch and one.state == "down"})
     others = "".join(f"; {_describe_cause(one)}" for one in inside if not one.batch)
+    if isinstance(batch[-1], events.RequestsCounted):
+        targets = ", ".join(sorted({one.target for one in batch if one.batch}))
+        return f"a backfill of the counts of requests to {targets}{others}"
     named = ", ".join(f"{target} down from {format_instant(at)}" for at, target in outages[:_MOST_OUTAGES])
     more = f" and {len(outages) - _MOST_OUTAGES} more" if len(outages) > _MOST_OUTAGES else ""
     return f"import by {batch[-1].author}: {named or 'no new outage in this time'}{more}{others}"

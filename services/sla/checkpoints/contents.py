@@ -33,7 +33,7 @@ Shards: TypeAlias = list[bytes]
 """Encoded values by name, divided and compressed."""
 
 TargetEvents: TypeAlias = dict[str, list[tuple[int, str | None, bytes]]]
-"""By target its changes of state, corrections and maintenance: offset, origin and bytes of each entry."""
+"""By target the entries that `target_event` selects: offset, origin and bytes of each entry."""
 
 CreditOffsets: TypeAlias = dict[str, list[int]]
 """By the id of a credit, the offsets of its records in a partition of sla.credits."""

@@ -241,8 +241,10 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
         case events.TargetsObserved():
             own = tuple(filter(targets.__contains__, event.targets))
             return replace(event, targets=own) if own else _ONLY_TIME
-        case events.TermsPublished() | events.ClockAdvanced() | events.DowntimeCorrected():
-            return event  # a batch counts the corrections of all targets
+        case events.TermsPublished() | events.ClockAdvanced():
+            return event
+        case events.DowntimeCorrected() | events.RequestsCounted():
+            return event  # a batch needs its events of all targets to be complete
         case events.SubscriptionStarted() | events.SubscriptionChanged() | events.SubscriptionCancelled():
             return event if event.subscription == subscription else _ONLY_TIME
         case events.WorkLogged() | events.WorkCorrected():

@@ -47,8 +47,8 @@ class History(Struct):
     subscriptions: dict[str, SubscriptionHistory] = {}
     tickets: TicketStore = msgspec.field(default_factory=TicketStore)
     held: HeldCorrections | None = None
-    """While an import is under way."""
+    """While an import or a backfill is under way."""
 
     def is_held(self, offset: int) -> bool:
-        """Whether the entry at `offset` is a correction that has not taken effect yet."""
+        """Whether the entry at `offset` is a correction or a count that has not taken effect yet."""
         return self.held is not None and offset in self.held.corrections

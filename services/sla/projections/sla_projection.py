@@ -19,7 +19,7 @@ from services.sla.projections.availability import SubscriptionView, TermsUse
 from services.sla.projections.cohorts import Cohort, Cohorts
 from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.failed_requests import add_count, check_count
-from services.sla.projections.held_corrections import HeldCorrections
+from services.sla.projections.held_corrections import HeldCorrections, HeldEvent
 from services.sla.projections.history import History, InvalidEvent, extend_digest
 from services.sla.projections.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.short_outages import changes_nothing
@@ -194,8 +194,14 @@ class SlaProjection:
 
     def _downtime_corrected(self, event: events.DowntimeCorrected) -> Sequence[EmittedEvent]:
         _check_order("a correction", event.starts_at, event.ends_at)
+        return self._hold_or_apply(event, HeldCorrections.has_target)
+
+    def _hold_or_apply(
+        self, event: HeldEvent, must_wait: Callable[[HeldCorrections, str], bool]
+    ) -> Sequence[EmittedEvent]:
+        """Holds an event that has a batch, or that `must_wait` for held events of its target."""
         history = self.history
-        if event.batch is None and not (history.held and history.held.has_target(event.target)):
+        if event.batch is None and not (history.held and must_wait(history.held, event.target)):
             return self._apply_corrections([event])
         held = history.held = history.held or HeldCorrections()
         held.add(history.position, event, history.recorded_at)
@@ -206,17 +212,20 @@ class SlaProjection:
         return self.release_corrections() if held and held.advance_clock(self.history.recorded_at) else ()
 
     def release_corrections(self) -> Sequence[EmittedEvent]:
-        """Applies the corrections that are held, and returns the events that they cause. Only a preview may
-        call it between two entries."""
+        """Applies the corrections and counts that are held, and returns the events that they cause. Only a
+        preview may call it between two entries."""
         held, self.history.held = self.history.held, None
         return self._apply_corrections(held.corrections.values() if held else ())
 
-    def _apply_corrections(self, corrections: Iterable[events.DowntimeCorrected]) -> Sequence[EmittedEvent]:
-        """Changes the timelines of all these corrections, and only then updates what depends on them."""
+    def _apply_corrections(self, corrections: Iterable[HeldEvent]) -> Sequence[EmittedEvent]:
+        """Changes the timelines of all these events, and only then updates what depends on them."""
         by_target: dict[str, int] = {}
         for event in corrections:
             target = self._timeline(event.target)
-            since = timeline.add_correction(target, event)
+            if isinstance(event, events.RequestsCounted):
+                since = add_count(target, event)
+            else:
+                since = timeline.add_correction(target, event)
             by_target[event.target] = min(since, by_target.get(event.target, NEVER))
             self._store_timeline(event.target, target)
         changed_since: dict[Cohort, int] = {}
@@ -243,8 +252,7 @@ class SlaProjection:
     def _requests_counted(self, event: events.RequestsCounted) -> Sequence[EmittedEvent]:
         if reason := check_count(event):
             raise InvalidEvent(reason)
-        target = self._timeline(event.target)
-        return self._timeline_changed(event.target, target, add_count(target, event))
+        return self._hold_or_apply(event, HeldCorrections.has_counts)
 
     def _timeline(self, target: str) -> Timeline:
         return self.history.targets.get(target) or Timeline()

@@ -12,6 +12,7 @@ from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.audit.journal import Journal
 from services.sla.journal_entries import RULES
 from services.sla.journal_routing import JournalRoutes
+from services.sla.projections.held_corrections import HeldEvent
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory
@@ -49,8 +50,8 @@ class AccountHistory(Struct):
     customers, some of them would be accepted."""
     conclusions: set[int] = set()
     """The offsets of the entries at which its months and credits were due, or changed."""
-    released: dict[int, list[events.DowntimeCorrected]] = {}
-    """Corrections that were held, by the offset of the entry at which they took effect."""
+    released: dict[int, list[HeldEvent]] = {}
+    """Corrections and counts that were held, by the offset of the entry at which they took effect."""
 
 
 def partitions_of(journal: Journal, account: str) -> list[int]:

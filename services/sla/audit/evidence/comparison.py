@@ -56,8 +56,10 @@ def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
     # The earlier file may have been signed between two entries of the same millisecond.
     clock = ReplayLine(Instant(signed.through), Raw(encode(events.ClockAdvanced())))
     candidates = [
-        list(_changed_figures(signed, apply_lines(projection, [line]), later.history))
+        list(_changed_figures(signed, then, later.history))
         for line in (clock, *(one for one in later.lines if one.recorded_at == signed.through))
+        if (then := apply_lines(projection, [line])).held is None
+        or line is clock  # held lines change nothing
     ]
     lines = _changed_lines(earlier, later) if earlier.lines else ()
     return [*min(candidates, key=len), *lines, *_false_probes(signed, later, projection.history)]
@@ -167,6 +169,8 @@ def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, byt
         event = bare = decode_event(line.event)
         if isinstance(event, events.TermsPublished):
             bare = replace(event, terms=replace(event.terms, plans={}))
+        elif isinstance(event, events.RequestsCounted):  # its batch grows when the account gains a target
+            event = bare = replace(event, batch=None)
         if not isinstance(event, _THINNED):
             yield number, event, encode(replace(line, event=Raw(encode(bare))))
 

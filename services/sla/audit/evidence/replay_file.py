@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import partial
+from itertools import groupby
 
 from msgspec import Raw, Struct
 
@@ -24,6 +25,7 @@ from services.sla.projections.sla_projection import SlaProjection
 from shared import events
 from shared.errors import OperatorError
 from shared.events.codec import decode_line, encode, encode_entry
+from shared.events.count_batches import batch_counts
 from shared.settings import KafkaSettings
 from shared.time import Instant
 
@@ -79,7 +81,7 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
     lines.sort(key=lambda line: line[:2])
     through = Instant(max(part.history.recorded_at for part in parts))
     lines.append(Line(through, own.history.position, events.ClockAdvanced()))
-    content = b"".join(map(_encode_line, lines))
+    content = b"".join(map(_encode_line, _with_own_batches(lines)))
     replayed = _replay(content)
     if different := differences(true, replayed):
         raise EvidenceDiffers(
@@ -88,6 +90,13 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
             "`garant explain` proves each from the journal. Please report this as a bug."
         )
     return Evidence(content, through, tuple(replayed.credits.values()), names)
+
+
+def _with_own_batches(lines: list[Line]) -> Iterator[Line]:
+    """Counts that took effect at one entry get a batch of their own: the journal's batch may include other
+    customers' targets, and without any a replay would restate the month for each count."""
+    for (recorded_at, offset, kind), group in groupby(lines, key=lambda line: (*line[:2], type(line))):
+        yield from (kind(recorded_at, offset, one) for one in batch_counts([line.event for line in group]))
 
 
 def _encode_line(line: Line) -> bytes:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.projections.held_corrections import HeldCorrections
-from shared.events import ImportBatch
+from shared.events import DowntimeCorrected, ImportBatch
 
 
 def divide_into_batches(
@@ -31,7 +31,7 @@ def divide_into_batches(
     interrupted = {
         (group_of[each.target], missing[each.batch]): each.batch
         for each in held.corrections.values()
-        if each.batch is not None and each.batch in missing
+        if isinstance(each, DowntimeCorrected) and each.batch is not None and each.batch in missing
     }
     groups: dict[str, list[ObservedSpan]] = {}
     for each in corrections:

@@ -11,11 +11,10 @@ from msgspec.structs import replace
 
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
-from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.journal import KafkaJournal, has_reached_rules
 from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
 from services.sla.audit.present_history import open_histories
-from services.sla.journal_entries import RULES
 from services.sla.projections.timeline import Timeline
 from shared.contracts.client import ServiceClient
 from shared.contracts.status.targets import IMPORT_CORRECTIONS
@@ -71,7 +70,7 @@ def preview_import(
         timelines = {name: history.targets.get(name) or Timeline() for name in {one.target for one in spans}}
         imported = set(_imported_corrections(settings, timelines, histories.reader))
         plan = plan_import(spans, timelines, history.terms, imported, now)
-        if _knows_batches(KafkaJournal(settings)):
+        if has_reached_rules(KafkaJournal(settings), _FIRST_RULES_WITH_BATCHES):
             subscribed, name = histories.subscribed_targets().values(), secrets.token_hex(6)
             plan = replace(plan, corrections=divide_into_batches(plan.corrections, subscribed, name, held))
         at = max([now, *(key[3] for key in imported)])
@@ -114,13 +113,6 @@ def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
     """The correction as the projection sees it: who states it, and why, changes no credit."""
     times = Instant(span.starts_at), Instant(span.ends_at)
     return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at), batch=span.batch)
-
-
-def _knows_batches(journal: KafkaJournal) -> bool:
-    """False while the SLA service may still be an earlier release. That would apply a batch one by one, and
-    a replay by today's rules would not give the revisions that it has published."""
-    last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
-    return all(int(entry.headers.get(RULES, 1)) >= _FIRST_RULES_WITH_BATCHES for entry in last)
 
 
 def _check_published(billing: ServiceClient) -> None:
