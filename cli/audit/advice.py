@@ -88,9 +88,18 @@ WHAT_TO_DO = {
         "Stripe has this subscription with an SLA, but it earns no credits, because Garant lacks it. In the "
         "console, open Customers, Stripe, and choose Compare now."
     ),
+    "doubled-subscription": (
+        "Two subscriptions credit this customer for the same outages. If one replaced the other, end the old "
+        "one in Garant on the date named. If the customer pays for both, list this in --known."
+    ),
+    "late-subscription": (
+        "This subscription started late in Garant, because it could not be read at first. Enter the missing "
+        "days as a subscription with an ID of your own."
+    ),
     "missing-deduction": (
         "The invoice that deducted this credit no longer does: it was voided or changed. Open the credit "
-        "again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT"
+        "again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT. If the invoice is in an "
+        "account that you have moved away from, leave the credit settled, and list this in --known."
     ),
     "repeated-deduction": (
         "The other billing system deducts this credit more than once. Delete the copies there."

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from sqlalchemy import Engine
 
 from cli.audit.findings import Difference, Findings
 from services.billing.stripe_sync.account import Account, Get, connect
-from services.billing.stripe_sync.apply import plan_histories
+from services.billing.stripe_sync.apply import plan_histories, read_predecessors
+from services.billing.stripe_sync.history import History
 from services.billing.stripe_sync.jobs import OVERLAP_MS, fetch_histories
 from services.billing.stripe_sync.store import read_sync
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.state import Subscription
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.calendar import local_date
 from shared.customer_import.report import RowResult
@@ -35,6 +37,10 @@ def compare_with_stripe(billing: Engine, clock: Clock, get: Get | None = None) -
     for page in fetch_histories(billing, account, sync, {}, clock, every_one=True):
         with read_transaction(billing) as connection:
             plan = plan_histories(connection, [(one, today) for one in page], zone, today)
+            others = read_predecessors(connection, page, zone)
+        started = {one.subscription.id: one.subscription for one in plan.rows if not one.result.is_new}
+        for history in (one for one in page if one.id in started):
+            findings.differences += _check_start(history, started[history.id], others[history.id], zone)
         results += plan.results
         count += sum(not one.result.problems for one in plan.rows)
     unread = account.list_events(unread_since // SECOND)
@@ -50,6 +56,28 @@ def compare_with_stripe(billing: Engine, clock: Clock, get: Get | None = None) -
         )
     findings.compared.append(f"{counted(count, 'subscription')} with Stripe")
     return findings
+
+
+def _check_start(
+    history: History, subscription: Subscription, predecessors: Sequence[Subscription], zone: str
+) -> Iterator[Difference]:
+    """No comparison can move a start, and release 0.3.0 set some too early or too late."""
+    about, starts_on = f"{history.id} of {history.account}", subscription.started.starts_on
+    for other in predecessors if not history.is_missing else ():
+        day = max(starts_on, other.started.starts_on)
+        is_shared = set(other.targets_on(day)) & set(subscription.targets_on(day))
+        if is_shared and other.runs_on(day) and subscription.runs_on(day):
+            kind, detail = "doubled-subscription", f"{other.id} covers it too from {day}"
+            yield Difference(kind, f"{kind}:{history.id}/{other.id}", about, detail)
+    unread = (
+        local_date(at * SECOND, zone)
+        for at, one in history.versions.items()
+        if one.is_unreadable and not one.is_free
+    )
+    day = min(unread, default=starts_on)
+    if day < starts_on and not any(one.runs_on(day) for one in predecessors):
+        kind, detail = "late-subscription", f"no SLA from {day} until {starts_on}"
+        yield Difference(kind, f"{kind}:{history.id}", about, detail)
 
 
 def _list_differences(result: RowResult) -> Iterator[Difference]:

@@ -121,6 +121,10 @@ class StripeAccount(StripeSubscriptions):
             server.server_close()
         assert not self._departures, sorted(self._departures)
 
+    def move(self) -> None:
+        super().move()
+        self.answered.clear()
+
     def _answer(
         self, method: str, path: str, body: bytes, headers: dict[str, str]
     ) -> tuple[int, bytes, bool]:
@@ -178,6 +182,8 @@ class StripeAccount(StripeSubscriptions):
             raise Refusal(f"the key rk_live_***123 has no permission for {kind}", 403)
         if sent.get("customer") in self.deleted:
             raise Refusal("No such customer", code="resource_missing", param="customer")
+        if method == "POST" and sent.get("subscription") in self.left_behind:
+            raise Refusal("No such subscription", code="resource_missing", param="subscription")
         if method == "DELETE":
             return {"id": id, "object": self.stored[kind].pop(id)["object"], "deleted": True}
         if method == "POST":

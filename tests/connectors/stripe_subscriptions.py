@@ -71,7 +71,7 @@ class StripeSubscriptions(StripeBooks):
         super().__init__()
         kinds = ("customers", "prices", "coupons", "discounts", "subscriptions", "subscription_items")
         self.stored |= {kind: {} for kind in kinds}
-        self.events = []
+        self.events, self.left_behind = [], set()
 
     def _new(self, kind, prefix, fields):
         id = fields.get("id") or f"{prefix}_{next(self.numbers):04}"
@@ -322,6 +322,8 @@ class StripeSubscriptions(StripeBooks):
         else:
             self._find(discount["customer"])["discount"] = None
         self._emit("deleted", self.stored["discounts"].pop(discount["id"]))
+        del discount["end"]  # its invoices show a `deleted_discount` from now on
+        discount["deleted"] = True
 
     def cancel(self, id, *, at=None, at_period_end=False):
         """Ends a subscription now, unless told when."""
@@ -332,6 +334,14 @@ class StripeSubscriptions(StripeBooks):
             self.update(id, **fields)
         else:
             self._end(subscription, **fields)
+
+    def move(self):
+        """Becomes a new account, to which Stripe has copied the customers with their ids. The products and
+        prices stand for those that the vendor has created anew."""
+        self.left_behind |= self.stored["subscriptions"].keys()
+        for kind in ("subscriptions", "subscription_items", "invoices", "invoiceitems", "credit_notes"):
+            self.stored[kind].clear()
+        self.events.clear()
 
     def withdraw_cancellation(self, id):
         self.update(id, cancel_at=None, cancel_at_period_end=False, canceled_at=None)

@@ -114,6 +114,7 @@ class Vendor:
 @pytest.fixture
 def account(stripe_url):
     account = StripeAccount(stripe_url)
+    account.stored["subscriptions"]["sub_1"] = {"id": "sub_1", "object": "subscription"}
     with account.serving() as account.url:
         yield account
 
@@ -672,3 +673,25 @@ def test_a_late_and_a_capped_credit_are_items_and_after_the_end_credit_notes(ven
     vendor.billing.cancel("2026-12-02", "sub_1")
     assert vendor.run(3 * HOUR) is None
     assert (vendor.items(), sum(vendor.notes()), vendor.verify()) == ([], 240_00, [])
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_a_credit_that_the_old_account_has_waits_for_a_person_after_a_move(vendor, account, has_ended):
+    account.issue_invoice("1")
+    vendor.grant("10.00")
+    assert (vendor.run(), vendor.items()) == (None, [-10_00])
+    account.move()
+    account.pay(account.issue_invoice("2", subscription="sub_new"))
+    if has_ended:
+        vendor.leave()
+    assert "another Stripe account may have deducted" in vendor.retry()
+    assert vendor.settle("10.00") is None
+    assert (vendor.run(), vendor.open(), vendor.items(), vendor.notes()) == (None, "0.00", [], [])
+
+
+def test_a_credit_that_no_account_has_is_to_be_paid_out_after_a_move(vendor, account):
+    account.move()
+    vendor.grant("10.00")
+    assert "No such subscription" in vendor.run()
+    vendor.leave()
+    assert "pay the credit out" in vendor.retry()

@@ -7,11 +7,15 @@ from services.billing.stripe_sync.account import connect
 from services.billing.transfers.connectors.stripe.diagnosis import diagnose
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from tests.billing.stripe_sync.conftest import stripe, vendor
+from tests.billing.stripe_sync.test_deleted_objects import *  # noqa: F403
 from tests.billing.stripe_sync.test_readings import *  # noqa: F403
 from tests.billing.stripe_sync.test_rounds import *  # noqa: F403
+from tests.billing.stripe_sync.test_trials import (
+    test_a_comparison_starts_what_release_0_3_0_took_for_one_long_trial,
+)
 from tests.connectors.stripe_account import StripeAccount
 
-__all__ = ["stripe", "vendor"]
+__all__ = ["stripe", "test_a_comparison_starts_what_release_0_3_0_took_for_one_long_trial", "vendor"]
 
 
 @pytest.fixture

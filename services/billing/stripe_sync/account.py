@@ -94,6 +94,17 @@ class Account:
             return found | {"items": {"data": list(items)}}
         return found
 
+    def find_first_charge(self, subscription: str, before: int) -> int | None:
+        """When a subscription was first charged, if that was `before`. Its opening invoice does not count,
+        because it may have a setup fee even in a trial."""
+        query = {"subscription": subscription, "created": {"lt": before}, "limit": PAGE}
+        later = (
+            one
+            for one in self._read("invoices", query)["data"]
+            if one["billing_reason"] != "subscription_create"
+        )
+        return min((one["created"] for one in later if one["subtotal"] > 0), default=None)
+
     def list_events(self, since: int) -> dict[str, list[Json]]:
         """The events from `since` (Unix seconds), the oldest first, by the subscription or else the customer
         that they are about."""

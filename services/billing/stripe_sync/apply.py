@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from datetime import date
 from typing import Any
 
+from msgspec.structs import replace
 from pydantic import ValidationError
 from sqlalchemy import Connection, Row, select, update
 
@@ -16,8 +17,9 @@ from services.billing.imports.plan_rows import ImportPlan, RowPlan, list_reasons
 from services.billing.imports.store import store_import
 from services.billing.stripe_sync.changes import Rules, plan_changes
 from services.billing.stripe_sync.history import History
-from services.billing.stripe_sync.store import IS_DUE, decode_history, read_product_slas
+from services.billing.stripe_sync.store import IS_DUE, decode_history, read_histories, read_product_slas
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import BRANDS, MAX_IN_QUERY, customers, stripe_subscriptions, subscriptions
 from shared.calendar import local_date
@@ -26,6 +28,7 @@ from shared.contracts.billing.requests.imports import ImportedContact, ImportRow
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change
 from shared.database import Clock, lock_names
+from shared.time import SECOND
 
 
 def apply_next(connection: Connection, zone: str, clock: Clock, partitions: int = 1) -> bool:
@@ -59,23 +62,18 @@ def plan_histories(
     connection: Connection, histories: Sequence[tuple[History, date]], zone: str, today: date
 ) -> ImportPlan:
     """What it takes to agree with each history from its date on. The plan's `rows` are those with an SLA."""
-    brand, c = BRANDS.read(connection), subscriptions.c
+    brand = BRANDS.read(connection)
     rules = Rules(
         read_product_slas(connection), accepted_terms(connection), zone, today, brand.language or "en"
     )
     accounts = {one.account for one, _ in histories}
     known = read_subscriptions(connection, [one.id for one, _ in histories])
-    own_ids = select(c.subscription).where(
-        c.account.in_(accounts), c.subscription.not_in(select(stripe_subscriptions.c.subscription))
-    )
-    others = defaultdict(list)
-    for other in read_subscriptions(connection, connection.scalars(own_ids).all()).values():
-        others[other.started.account].append(other)
+    others = read_predecessors(connection, [one for one, _ in histories if one.id not in known], zone)
     details = select(customers.c.account, customers.c.details).where(customers.c.account.in_(accounts))
     stored, plan = dict(connection.execute(details).all()), ImportPlan([], [], {})
     for history, since in histories:
         account = history.account
-        result, after, events = plan_changes(history, since, known.get(history.id), rules, others[account])
+        result, after, events = plan_changes(history, since, known.get(history.id), rules, others[history.id])
         plan.results.append(result)
         if after is not None and after.started.account == account:
             plan.rows.append(
@@ -86,6 +84,28 @@ def plan_histories(
             if is_customer and (customer := _plan_customer(row, history.customer, before, brand.country)):
                 plan.customers[account] = customer
     return plan
+
+
+def read_predecessors(
+    connection: Connection, histories: Sequence[History], zone: str
+) -> defaultdict[str, list[Subscription]]:
+    """The subscriptions that each history may replace, by its id: those of its customer that do not follow
+    Stripe, that Stripe no longer has, or that had ended there when the history was first read."""
+    c, by_account, predecessors = subscriptions.c, defaultdict(list), defaultdict(list)
+    ids = connection.scalars(
+        select(c.subscription).where(c.account.in_({one.account for one in histories}))
+    ).all()
+    copies = read_histories(connection, ids)
+    for other in read_subscriptions(connection, ids).values():
+        by_account[other.started.account].append(other)
+    for history in histories:
+        for other in (one for one in by_account[history.account] if one.id != history.id):
+            if (copy := copies.get(other.id)) is None or copy.is_missing:
+                predecessors[history.id].append(other)
+            elif copy.ends_at and copy.ends_at <= history.first_read_at:  # that end may not be applied yet
+                ends_on = min(other.ends_on or date.max, local_date(copy.ends_at * SECOND, zone))
+                predecessors[history.id].append(replace(other, ends_on=ends_on))
+    return predecessors
 
 
 def _plan_customer(row: RowPlan, given: dict[str, str], stored: dict[str, str], home: str) -> Customer | None:

@@ -48,7 +48,7 @@ def plan_changes(
     """The result for people, the subscription afterwards (None: it has had no SLA), and its events.
 
     Dates before `since` stay as they are, and from the date of a problem only a cancellation is followed.
-    `others` are the account's subscriptions that do not come from Stripe.
+    `others` are the account's subscriptions that this one may replace.
     """
     plan = _Plan(history, before, rules, others)
     if history.is_missing:
@@ -75,6 +75,7 @@ class _Plan:
     ) -> None:
         self._history, self._rules, self._others = history, rules, others
         self._phases = list_phases(history, rules.zone)
+        self._first_read_on = local_date(history.first_read_at * SECOND, rules.zone)
         self.after, self.events = before, list[SubscriptionEvent]()
         self.result = RowResult(0, history.id, history.account)
 
@@ -105,28 +106,39 @@ class _Plan:
             since = max(since, min(self._phases))
         else:
             # What Garant has recorded is worth more than a past that is only assumed.
-            since = max(since, local_date(self._history.first_read_at * SECOND, self._rules.zone))
-            since = max(since, known.started.starts_on)
+            since = max(since, self._first_read_on, known.started.starts_on)
             days |= {one.effective_on for one in known.changes}
         days |= {one.effective_on for one in self._rules.terms.since(since)[1:]}
         return [since, *sorted(day for day in days if day > since)]
 
     def _list_coverage(self, days: list[date]) -> Iterator[tuple[date, Coverage | None]]:
+        unmapped = list[date]()
         for day, next_day in zip(days, [*days[1:], date.max], strict=False):
             phase = phase_on(self._phases, day)
-            if self.after is None and phase.is_free:
+            if self.after is None and phase.is_free and not self._continues_paid_time(day, self._others):
                 continue
             try:
-                yield day, self._find_coverage(phase, day)
+                coverage = self._find_coverage(phase, day)
             except Unmapped:
                 try:  # metadata that mends a problem does so from its beginning
-                    yield (
-                        day,
-                        self._find_coverage(replace(phase, metadata=self._history.latest.metadata), day),
+                    coverage = self._find_coverage(
+                        replace(phase, metadata=self._history.latest.metadata), day
                     )
                 except Unmapped as problem:
                     if problem.reason == "undecided" or next_day > self._rules.today:
                         raise
+                    if self.after is None:  # it has no values to keep, so it gets the next that can be read
+                        unmapped.append(day)
+                    continue
+            yield from ((one, coverage) for one in (*unmapped, day))
+            unmapped.clear()
+
+    def _continues_paid_time(self, day: date, predecessors: Sequence[Subscription]) -> bool:
+        """Whether `day` is in a trial that follows paid time or began in a predecessor's billing period."""
+        return phase_on(self._phases, day).is_trial and (
+            any(start < day and not one.is_free for start, one in self._phases.items())
+            or any(end >= min(self._phases) for one in predecessors for _, end in one.terms())
+        )
 
     def _find_coverage(self, phase: Phase, day: date) -> Coverage | None:
         term, terms = self.after.started.term if self.after else None, self._rules.terms
@@ -143,21 +155,29 @@ class _Plan:
         values["plan"] = coverage.plan or None
         if self.after is not None:
             self._change(day, targets=targets, **values)
-        elif not self._is_covered_already(day, targets):
+            return
+        today = self._rules.today
+        twins = [one for one in self._others if not targets or set(targets) & set(one.targets_on(today))]
+        is_waiting = phase_on(self._phases, day).is_free and not self._continues_paid_time(day, twins)
+        if not is_waiting and not self._is_covered_already(day, twins):
+            if targets is None:
+                targets = tuple(
+                    dict.fromkeys(id for one in twins if one.ends_on == day for id in one.targets_on(day))
+                )
             if not re.fullmatch(ID, history.account):  # older accounts may choose their customers' ids
                 raise Unmapped("values")
             self.result.is_new = True
             language = history.customer.get("language", self._rules.language)
             values |= {"currency": history.currency, "term": coverage.term, "language": language}
             start = start_event_type(coverage.term)
-            self._add(start(history.account, history.id, starts_on=day, targets=targets or (), **values))
+            self._add(start(history.account, history.id, starts_on=day, targets=targets, **values))
 
-    def _is_covered_already(self, day: date, targets: tuple[str, ...] | None) -> bool:
-        """Whether the subscription may have been entered under another id, which would double its credits."""
-        today = self._rules.today
-        twins = [one for one in self._others if not targets or set(targets) & set(one.targets_on(today))]
-        if endless := [one.id for one in twins if one.ends_on is None]:
-            raise Unmapped("duplicate", endless[0])
+    def _is_covered_already(self, day: date, twins: Sequence[Subscription]) -> bool:
+        """Whether `twins` cover `day` under another id, so that its credits would double. Raises Unmapped
+        where they do not give one date on which to take over."""
+        ends = {one.ends_on or date.max: one.id for one in twins}
+        if date.max in ends or sum(end > self._first_read_on for end in ends) > 1:
+            raise Unmapped("duplicate", ends[max(ends)])
         return any(one.ends_on and day < one.ends_on for one in twins)
 
     def _change(self, day: date, targets: tuple[str, ...] | None, **wanted: Any) -> None:

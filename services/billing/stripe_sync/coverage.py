@@ -80,7 +80,7 @@ def find_coverage(
     if len(plans) > 1 and "plan" not in own:
         raise Unmapped("plans", ", ".join(plans))
     term = term or _TERMS.get(charges[0].months, "month")
-    if phase.is_free or phase.is_waived:
+    if (phase.is_free and not phase.is_trial) or phase.is_waived:
         price = 0
     elif "monthly_price" in own:
         price = own["monthly_price"] * TERM_MONTHS[term]

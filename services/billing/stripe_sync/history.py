@@ -41,7 +41,8 @@ class Item(Struct, frozen=True, omit_defaults=True):
 
 class Version(Struct, frozen=True, omit_defaults=True):
     """A subscription between two changes. Billing periods are counted from `anchor`. While it `is_free` it is
-    not invoiced, and while it `is_waived` its new invoices need not be paid, until `resumes_at`."""
+    not invoiced, and while it `is_waived` its new invoices need not be paid, until `resumes_at`. One that
+    `is_trial` is free too, but keeps its price: a trial is also how Stripe moves the end of paid time."""
 
     items: tuple[Item, ...]
     anchor: int
@@ -49,6 +50,11 @@ class Version(Struct, frozen=True, omit_defaults=True):
     is_free: bool = False
     is_waived: bool = False
     resumes_at: int | None = None
+    is_trial: bool = False
+
+    @property
+    def is_unreadable(self) -> bool:
+        return any(one.unpriced == "unreadable" for one in self.items)
 
 
 class Discount(Struct, frozen=True, omit_defaults=True):
@@ -114,6 +120,7 @@ class Phase(Struct, frozen=True):
     metadata: dict[str, str]
     is_free: bool
     is_waived: bool
+    is_trial: bool = False
 
 
 Phases = dict[date, Phase]
@@ -143,10 +150,13 @@ def find_first_change(before: Phases, after: Phases) -> date | None:
 
 
 def _period_at(history: History, at: int, item: Item) -> tuple[int, int]:
-    """When the item's billing period begins and ends."""
+    """When the item's billing period begins and ends. A trial does not cut short the period that was paid."""
     if not item.months:
         return at, at
-    anchor = history.version_at(at).anchor
+    billed_at = max(
+        (start for start, one in history.versions.items() if start <= at and not one.is_trial), default=at
+    )
+    anchor = history.version_at(billed_at).anchor
     first = datetime.fromtimestamp(anchor, UTC)
     days = term_of(datetime.fromtimestamp(at - anchor % 86_400, UTC).date(), first.date(), item.months)
     start, end = (int(datetime.combine(day, first.timetz()).timestamp()) for day in days)
@@ -160,7 +170,7 @@ def _phase_at(history: History, at: int) -> Phase:
     then = history.version_at(invoiced_at)
     is_waived = then.is_waived and invoiced_at < (then.resumes_at or NEVER)
     charges = _list_charges(version.items, _list_discounts(history, at, invoiced_at))
-    return Phase(charges, version.metadata, version.is_free, is_waived)
+    return Phase(charges, version.metadata, version.is_free, is_waived, version.is_trial)
 
 
 def _list_discounts(history: History, at: int, invoiced_at: int) -> list[Discount]:

@@ -20,9 +20,10 @@ from services.billing.runtime.rounds import run_round
 from services.billing.stripe_sync.account import PAGE, Account, Get, connect
 from services.billing.stripe_sync.apply import apply_next
 from services.billing.stripe_sync.history import History
-from services.billing.stripe_sync.reading import UNEXPECTED, read_history
+from services.billing.stripe_sync.reading import UNEXPECTED, mark_trials, read_history
 from services.billing.stripe_sync.store import (
     IS_DUE,
+    IS_MISSING,
     read_histories,
     read_sync,
     review_all,
@@ -154,10 +155,25 @@ def fetch_histories(
     """Pages of the subscriptions that `events` are about, or of `every_one`. Stores nothing."""
     c, own = stripe_subscriptions.c, subscriptions.c.subscription
     with read_transaction(engine) as connection:
-        running = connection.execute(select(c.subscription, c.account).where(~c.has_ended))
-        ids = {id for id, customer in running if every_one or customer in events}
-    found = _find_subscriptions(account, ids | set(filter(is_stripes, events)), every_one=every_one)
+        rows = connection.execute(select(c.subscription, c.account).where(~c.has_ended, ~IS_MISSING))
+        running: dict[str, str] = dict(rows.all())
+    ids = {id for id, customer in running.items() if every_one or customer in events}
+    ids.update(filter(is_stripes, events))
+    found = _find_subscriptions(account, ids, every_one=every_one)
     while page := dict(islice(found, PAGE)):
+        # A new subscription may replace one that Stripe no longer has, so the two are stored together.
+        buyers = {
+            one["customer"]["id"]
+            for id, one in page.items()
+            if one and id not in running and not one["ended_at"]
+        }
+        for id, customer in running.items():
+            if customer in buyers and id not in page:
+                if account.find_subscription(id):
+                    buyers.remove(customer)  # the customer has not moved, so one read is enough
+                else:
+                    page[id] = {}
+                    ids.discard(id)
         with read_transaction(engine) as connection:
             known = read_histories(connection, list(page))
             in_garant = set(connection.scalars(select(own).where(own.in_(list(page)))))
@@ -165,11 +181,15 @@ def fetch_histories(
         for id, one in page.items():
             if not one:
                 histories += [replace(known[id], is_missing=True, customer={})] if id in known else []
-            elif id in known and known[id].has_ended and not known[id].customer and id not in events:
-                histories.append(known[id])
+            elif id in known and _is_final(known[id]) and id not in events:
+                histories.append(mark_trials(known[id], one))
             elif id in in_garant or id in known or (one["ended_at"] or now) >= sync.began_at // SECOND:
                 histories.append(read_history(account, one, events.get(id, ()), known.get(id), now))
         yield histories
+
+
+def _is_final(history: History) -> bool:
+    return history.has_ended and not history.customer and not history.latest.is_unreadable
 
 
 def _find_subscriptions(account: Account, ids: set[str], *, every_one: bool) -> Iterator[tuple[str, Json]]:

@@ -96,16 +96,18 @@ def read_discounts(
     account: Account, subscription: Json, known: Mapping[str, Discount], now: int
 ) -> dict[str, Discount]:
     """The `known` discounts and the new ones. Stripe forgets one that has ended, except on its invoices."""
-    invoice = subscription.get("latest_invoice") or {}
+    invoice, currency = subscription.get("latest_invoice") or {}, subscription["currency"]
+    amounts = invoice.get("total_discount_amounts") or ()
     attached = {one["id"]: (one, path) for one, path in _list_attached(subscription)}
     invoiced = {
         one["id"]: (one, f"invoices/{invoice['id']}")
-        for one in (line["discount"] for line in invoice.get("total_discount_amounts") or ())
+        for one in (line["discount"] for line in amounts)
         if not one.get("invoice") and not one.get("invoice_item")
     }
     discounts = dict(known)
     for id, (found, path) in (invoiced | attached).items():
-        discounts[id] = known.get(id) or _read_discount(account, found, path, subscription["currency"])
+        deducted = sum(one["amount"] for one in amounts if one["discount"]["id"] == id and id not in attached)
+        discounts[id] = known.get(id) or _read_discount(account, found, path, currency, deducted)
     began, ends = read_period(subscription)
     for id, one in discounts.items():
         if id not in attached:
@@ -143,14 +145,15 @@ def _list_attached(subscription: Json) -> Iterator[tuple[Json, str]]:
         yield discount, f"customers/{subscription['customer']['id']}"
 
 
-def _read_discount(account: Account, discount: Json, path: str, currency: str) -> Discount:
-    coupon = _read_coupon(account, discount, path)
+def _read_discount(account: Account, discount: Json, path: str, currency: str, deducted: int) -> Discount:
+    """A discount whose coupon cannot be found counts with the amount that it `deducted`, if that is not 0."""
+    coupon = _read_coupon(account, discount, path) or {"currency": currency, "amount_off": deducted or None}
     options = coupon.get("currency_options") or {}
     in_currency = coupon if coupon.get("currency") == currency else options.get(currency, {})
     return Discount(
         discount.get("subscription_item") or ("subscription" if discount["subscription"] else "customer"),
         discount["start"],
-        discount["end"],
+        discount.get("end"),  # one that was used up or removed is a `deleted_discount`, which has no end
         percent=Decimal(str(coupon["percent_off"])) if coupon.get("percent_off") else None,
         amount=in_currency.get("amount_off"),
         products=tuple((coupon.get("applies_to") or {}).get("products", ())),

@@ -45,11 +45,10 @@ def read_history(
         items = (
             Item(one["id"], one["price"]["product"], unpriced="unreadable") for one in found["items"]["data"]
         )
-        present = Version(tuple(items), found["billing_cycle_anchor"], _read_metadata(found))
+        present = _read_status(found, tuple(items))
     told = dict(_read_events(read, found, events, present))
-    versions = (
-        known.versions if known else _assume_past(found, next(iter(told.values()), present), now)
-    ) | told
+    past = _revise_past(known, found, present) if known else {}
+    versions = (past or _assume_past(account, found, next(iter(told.values()), present), now)) | told
     last_at = max(versions)
     # A trial that ends, a resumption and a new interval begin a billing period, which dates them.
     is_restarted = versions[last_at].is_free or versions[last_at].anchor != present.anchor
@@ -71,14 +70,20 @@ def read_history(
 
 
 def _read_version(account: Account, taxes: Mapping[str, Decimal], subscription: Json) -> Version:
+    items = (read_item(account, subscription, one, taxes) for one in subscription["items"]["data"])
+    return _read_status(subscription, tuple(items))
+
+
+def _read_status(subscription: Json, items: tuple[Item, ...]) -> Version:
     pause = subscription.get("pause_collection")
     return Version(
-        tuple(read_item(account, subscription, one, taxes) for one in subscription["items"]["data"]),
+        items,
         subscription["billing_cycle_anchor"],
         _read_metadata(subscription),
         is_free=subscription["status"] in _FREE,
         is_waived=pause is not None and pause["behavior"] != "keep_as_draft",
         resumes_at=pause and pause.get("resumes_at"),
+        is_trial=subscription["status"] == "trialing",
     )
 
 
@@ -105,15 +110,47 @@ def _read_events(
             yield at, shown[-1]
 
 
-def _assume_past(found: Json, earliest: Version, now: int) -> dict[int, Version]:
+def _revise_past(known: History, found: Json, present: Version) -> dict[int, Version]:
+    """The `known` versions without what was misread. Where none is left, the past is assumed anew."""
+    versions = mark_trials(known, found).versions
+    if present.is_trial and all(one.is_free and not one.is_trial for one in versions.values()):
+        return {}  # release 0.3.0 could take the paid time between two trials for a part of the first
+    if known.latest.is_unreadable and not present.is_unreadable:
+        readable = {at: one for at, one in versions.items() if not one.is_unreadable}
+        return readable and {min(versions): readable[min(readable)]} | readable
+    return versions
+
+
+def mark_trials(known: History, found: Json) -> History:
+    """Marks the trials after paid time, which release 0.3.0 stored like pauses with a later anchor."""
+    paid_at = min((at for at, one in known.versions.items() if not one.is_free), default=NEVER)
+    trials = {
+        at: replace(one, is_trial=True)
+        for at, one in known.versions.items()
+        if one.is_free and paid_at < at < min(one.anchor, found.get("trial_end") or 0)
+    }
+    return replace(known, versions=known.versions | trials)
+
+
+def _assume_past(account: Account, found: Json, earliest: Version, now: int) -> dict[int, Version]:
     """Stripe keeps no earlier items, so they are taken to be the `earliest` known ones."""
-    start, paid = found["start_date"], replace(earliest, is_free=False, is_waived=False)
+    start, paid = found["start_date"], replace(earliest, is_free=False, is_waived=False, is_trial=False)
     if found["status"].startswith("incomplete"):
         return {start: earliest}
     versions = {start: paid}
     if trial_end := found.get("trial_end"):
-        began = found["trial_start"]
-        versions[began if began > start + _DAY_S else start] = replace(paid, is_free=True)
+        began, trial = found["trial_start"], replace(paid, is_free=True, is_trial=True)
+        if began > start + _DAY_S:  # the trial has replaced the anchor, which is usually the start
+            versions = {
+                start: replace(paid, anchor=start) if paid.anchor == trial_end else paid,
+                began: trial,
+            }
+        else:
+            versions = {start: trial}
+            # A second trial leaves `trial_start` at the first, so only invoices show paid time between them.
+            has_restarted = read_period(found)[0] > began + _DAY_S
+            if has_restarted and (paid_at := account.find_first_charge(found["id"], trial_end - _DAY_S)):
+                versions[paid_at] = replace(paid, anchor=paid_at)
         if not earliest.is_free and trial_end <= (found.get("ended_at") or now):
             versions[trial_end] = paid
     if earliest.is_waived and (found["latest_invoice"] or {}).get("status") in ("void", "uncollectible"):

@@ -22,6 +22,7 @@ _c = stripe_subscriptions.c
 IS_PENDING = _c.pending_since >= date.min
 """A range, so that the index is used."""
 IS_DUE = IS_PENDING & _c.problem.is_(None)
+IS_MISSING = _c.history.contains('"is_missing":true', autoescape=True)
 
 
 def read_sync(connection: Connection) -> Row[Any] | None:

@@ -1,6 +1,8 @@
 """Billing beside an imitated Stripe account. tests/connectors runs the same tests over HTTP, where each
 request and answer is checked against Stripe's OpenAPI file."""
 
+import json
+from datetime import date
 from types import SimpleNamespace
 
 import pytest
@@ -8,9 +10,12 @@ from fastapi.testclient import TestClient
 
 from cli.audit.stripe_prices import compare_with_stripe
 from services.billing.api import build_api
+from services.billing.stripe_sync.apply import apply_next
 from services.billing.stripe_sync.jobs import sync_round
 from services.billing.subscriptions.store import find_subscription
+from services.billing.tables import stripe_subscriptions
 from services.billing.transfers.connectors.connector import SystemUnreachable
+from shared.database import upsert_all, write_transaction
 from shared.money import format_amount
 from shared.time import parse_instant
 from tests.billing.helper import RULES
@@ -73,6 +78,24 @@ class Vendor:
             if [price := format_amount(one.price_on(day))] != list(prices.values())[-1:]:
                 prices[str(day).removeprefix("2026-")] = price
         return prices
+
+    def end(self, day, id="sub_1"):
+        """Ends a subscription in Garant only."""
+        self.http.post(
+            f"/subscriptions/{id}/cancellation", json={"ends_on": f"2026-{day}"}
+        ).raise_for_status()
+
+    def store_as_released(self, versions, ends_at=None, applies=True):
+        """Stores and applies a copy of sub_1 in the form of release 0.3.0. `versions` are by their day."""
+        versions = {seconds(day): one for day, one in versions.items()}
+        both = {"account": "cus_1", "has_ended": bool(ends_at)}
+        history = {"id": "sub_1", "currency": "CHF", "first_read_at": min(versions), "ends_at": ends_at}
+        row = {"subscription": "sub_1", "pending_since": date.min, **both}
+        row["problem"] = None if applies else "stripe_unreadable"
+        row["history"] = json.dumps({**history, **both, "versions": versions})
+        with write_transaction(self.billing.engine) as connection:
+            upsert_all(connection, stripe_subscriptions, [row])
+            apply_next(connection, RULES.zone, self.billing.clock)
 
     def verify(self):
         return compare_with_stripe(self.billing.engine, self.billing.clock, self.get)

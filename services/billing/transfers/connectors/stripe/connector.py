@@ -24,6 +24,7 @@ from services.billing.transfers.connectors.stripe.client import (
 )
 from services.billing.transfers.connectors.stripe.credit_notes import choose_invoice, draft_credit_note
 from services.billing.transfers.connectors.stripe.invoices import (
+    MAYBE_MOVED,
     find_draft,
     in_currency,
     is_stripes,
@@ -84,7 +85,7 @@ class StripeConnector:
                 return []
             raise CreditWaits(
                 f"Stripe has no customer {credit.account}: the account needs the id of a customer (cus_...). "
-                "If that was deleted, pay the credit out, and settle it"
+                f"If that was deleted, pay the credit out, and settle it. {MAYBE_MOVED}"
             ) from error
         return [one for one in (*items, *notes) if one is not None]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, date, datetime, time
 from typing import Any
 
@@ -14,6 +15,10 @@ from shared.time import DAY, SECOND, Instant
 
 ISSUED = ("open", "paid", "uncollectible")
 """The states of invoices that were issued and are valid."""
+MAYBE_MOVED = (
+    "If you have moved, another Stripe account may have deducted this credit: then only settle it. Otherwise "
+    "delete its item there, pay it out, and settle it"
+)
 _LATE_MS = 7 * DAY
 """Stripe keeps a draft for up to three days where a webhook fails; people may take a few more."""
 
@@ -29,11 +34,22 @@ def noon_of(day: date) -> int:
 
 
 def read_invoices(client: stripe.StripeClient, credit: CreditLine) -> list[Json]:
-    """The customer's invoices, the newest first; where the subscription is Stripe's, those of it."""
+    """The customer's invoices, the newest first; where the subscription is Stripe's, those of it. Raises
+    CreditWaits where the credit may be in an account that the key no longer opens."""
     query: Any = {"customer": credit.account, "limit": 100}
     if is_stripes(credit.subscription):
         query["subscription"] = credit.subscription
-    return list(read_pages(client.v1.invoices.list(query)))
+    is_handed_over = "subscription" in query and bool(credit.written or credit.unanswered)
+    try:
+        invoices = list(read_pages(client.v1.invoices.list(query)))
+        if is_handed_over and not invoices:
+            with suppress(stripe.PermissionError):
+                client.v1.subscriptions.retrieve(credit.subscription)
+    except stripe.InvalidRequestError as error:
+        if not is_handed_over or error.code != "resource_missing":
+            raise
+        raise CreditWaits(f"Stripe has no subscription {credit.subscription}. {MAYBE_MOVED}") from error
+    return invoices
 
 
 def in_currency(invoices: Sequence[Json], credit: CreditLine) -> list[Json]:
