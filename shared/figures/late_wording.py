@@ -7,8 +7,8 @@ from functools import cache
 from typing import NamedTuple
 
 from shared.calendar import local_date
-from shared.contracts.status.late_facts import LateFact
-from shared.locales.durations import format_duration, nowrap
+from shared.contracts.status.late_facts import FieldChange, LateFact
+from shared.locales.durations import format_duration, format_minutes_nowrap, nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.money import format_amount
 
@@ -41,15 +41,32 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
         effects.append(
             locale.text(f"resolution_{'missed' if fact.resolution_missed_after else 'not_missed'}")
         )
-    if fact.credits:
+    if fact.credit_before != fact.credit_after or {*fact.credits} - {one.credit for one in fact.changes}:
         old, new = (
             locale.money(format_amount(one), fact.currency) for one in (fact.credit_before, fact.credit_after)
         )
         effects.append(locale.text("credit" if old != new else "credit_replaced", old=old, new=new))
+    effects += dict.fromkeys(_word_change(one, locale) for one in fact.changes)
     month = locale.month(date.fromisoformat(f"{fact.month}-01"))
     day = locale.short_day(local_date(fact.stated_at, zone))
+    kind = fact.detail if f"kind_{fact.detail}" in locale.translations else fact.kind
     return WordedFact(
-        locale.text(f"kind_{fact.kind}", day=day, time=locale.instant(fact.stated_at, zone)),
+        locale.text(f"kind_{kind}", day=day, time=locale.instant(fact.stated_at, zone)),
         locale.text("ticket", ticket=fact.ticket) if fact.ticket else month,
         " ".join(effects),
     )
+
+
+def _word_change(change: FieldChange, locale: Locale) -> str:
+    """A result that has no words yet is shown by the name of its field, so that it is never left out."""
+    key = f"{change.field}_{'off' if change.after is None else 'on'}"
+    old, new = (_word_value(change.field, one, locale) for one in (change.before, change.after))
+    return locale.text(key if key in locale.translations else "field", field=change.field, old=old, new=new)
+
+
+def _word_value(field: str, value: object, locale: Locale) -> str:
+    if isinstance(value, int) and field.endswith("_minutes"):
+        return format_minutes_nowrap(value)
+    if isinstance(value, int) and field.endswith("_days"):
+        return locale.count("days", value)
+    return "–" if value is None else str(value)

@@ -467,6 +467,11 @@ NAMES: dict[str, dict[str, str]] = {
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
+    "services.sla.audit.late_facts.rebuild": {
+        "services.sla.audit.late_facts.deprecated": "is_deadline_missed",
+        "services.sla.audit.late_facts.tickets": "rebuild_ticket",
+    },
+    "services.sla.audit.late_facts.rule": {"services.sla.audit.late_facts.deprecated": "TicketChange"},
     "services.sla.checkpoints.contents": {
         "services.sla.checkpoints.deprecated": "Checkpoint pack_checkpoint unpack_state"
     },

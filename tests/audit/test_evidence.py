@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import re
+from collections import Counter
 from datetime import date
 from decimal import Decimal
 from random import Random
@@ -15,6 +16,7 @@ from cli.audit.replay import journal_entries, late_facts_of_file, replay_lines
 from cli.main import app
 from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
+from services.sla.figures.replica import JournalReplica
 from services.sla.projections.availability import SubscriptionView, availability_between, known_until
 from services.sla.projections.history import History
 from services.sla.projections.outages import find_outages
@@ -26,7 +28,7 @@ from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import partition_of
 from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
-from shared.time import HOUR, Instant, format_instant
+from shared.time import HOUR, Instant
 from shared.topics import JOURNAL
 from tests.effort import tries
 from tests.oracle.random_histories import history
@@ -205,18 +207,37 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("random_history", [history, plan_history, plan_support_history])
-def test_the_file_gives_the_late_facts_of_the_journal(random_history):
-    """The file cuts the times that they state, and lacks the rest of the day on which a target left."""
-    for seed in range(tries(12)):
+@pytest.mark.parametrize(
+    ("random_history", "seeds"),
+    [
+        (edge_history, [*range(tries(16)), 8, 11, 17, 28]),
+        (history, range(tries(12))),
+        (plan_history, [*range(tries(12)), 13]),
+        (plan_support_history, range(tries(12))),
+        (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
+    ],
+)
+def test_the_file_gives_the_late_facts_of_the_journal(random_history, seeds):
+    """The file cuts the times that they state, and sums up another monitor's observations."""
+
+    def shown(fact):
+        recorded_at = 0 if fact.kind == "state" else fact.recorded_at
+        return dataclasses.replace(for_customer(fact), stated_at=0, recorded_at=recorded_at)
+
+    compared = 0
+    for seed in seeds:
         lines = [json.dumps(line).replace('"A-2"', '"A-1"').encode() for line in random_history(seed)]
-        own = make_evidence(Entries(list(journal_entries(lines))), "A-1").content.splitlines()
-        found, expected = (
-            {dataclasses.replace(for_customer(one), stated_at=0) for one in late_facts_of_file(file)}
-            for file in (own, lines)
-        )
-        left_in = {format_instant(one.recorded_at)[:7] for one in expected if one.kind in ("end", "targets")}
-        assert {one.month for one in found ^ expected} <= left_in, seed
+        entries = list(journal_entries(lines))
+        stated = Random(seed).sample(range(len(entries)), len(entries) // 8 * (seed % 2))
+        journal, replica = Entries(entries, stated=stated), JournalReplica()
+        for record in journal.read_partition(0):
+            replica.apply(0, record.offset, record.value, record)
+        replica.problem = None
+        expected = Counter(map(shown, replica.late_facts("A-1")))
+        own = make_evidence(journal, "A-1").content.splitlines()
+        assert Counter(map(shown, late_facts_of_file(own))) == expected, seed
+        compared += len(expected)
+    assert compared
 
 
 def test_the_file_has_no_name_or_word_that_is_not_the_customers():

@@ -1,5 +1,6 @@
 """The rule for late facts: what counts as late, and what it is said to have done."""
 
+import dataclasses
 import json
 from collections import Counter
 from decimal import Decimal
@@ -13,19 +14,23 @@ from cli.audit.replay import journal_entries, late_facts_of_file
 from cli.main import app
 from services.sla.audit.evidence.results import Results
 from services.sla.audit.late_facts import rebuild
+from services.sla.audit.late_facts.deprecated import is_deadline_missed
 from services.sla.audit.late_facts.facts import Facts
 from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.figures.responses import response_outcome
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.tickets import Tickets
 from shared import events
 from shared.calendar import local_date
+from shared.contracts.status.late_facts import FieldChange
 from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
 from shared.events.terms import terms_event
 from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
+from shared.locales.locale import LANGUAGES
 from shared.money import format_amount
-from shared.terms.model import BUILT_IN_UPTIME, Exact, LateCredit, Plan, RepeatedMisses
+from shared.terms.model import BUILT_IN_UPTIME, Claim, Exact, LateCredit, Plan, RepeatedMisses, Termination
 from shared.time import HOUR, MINUTE, parse_instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
@@ -55,6 +60,7 @@ TERMS = replace(
     terms_with(excluded=True),
     plans={"lax": Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(90)))},
 )
+BY_REQUESTS = replace(TERMS, outage=None, uptime=replace(TERMS.uptime, measure="requests", credit=Exact()))
 ERASED = ("2026-11", 12, 0, "3.29", "0.00")
 PROBED = {"origin": "probe.results/0/0/0"}
 
@@ -263,14 +269,191 @@ def test_a_backdated_price_changes_a_credit_for_a_late_response():
 
 
 def test_a_count_of_requests_is_late_unless_it_follows_its_interval():
-    story = begun(
-        replace(TERMS, outage=None, uptime=replace(TERMS.uptime, measure="requests", credit=Exact()))
-    )
+    story = begun(BY_REQUESTS)
     count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 09:00"), 10, 5)
     story.at("2026-11-10 09:07").record(count)
     assert late(finish(story)) == []
     story.at(LATER).record(replace(count, failed=0), replace(count, failed=11))
     assert worded(story) == [("requests", "No downtime instead of 30 min.")]
+
+
+def counted_outage(failed, total=100):
+    """The probes measure twelve hours down, and each hour is counted two minutes after its end."""
+    story = begun(BY_REQUESTS)
+    story.at(OUTAGE[0]).record(state(OUTAGE[0], "down"))
+    for since in range(instant(OUTAGE[0]), instant(OUTAGE[1]), HOUR):
+        count = events.RequestsCounted("app", instant(since), instant(since + HOUR), total, failed)
+        story.at(since + HOUR + 2 * MINUTE).record(count)
+    story.record(state(OUTAGE[1], "up"))
+    return finish(story)
+
+
+def test_timely_counts_that_erase_a_measured_outage_are_marked():
+    [fact] = late(counted_outage(failed=0))
+    assert effects([fact]) == [("requests", "2026-11", 12, 0, "1.64", "0.00")]
+    assert word_late_fact(fact, "en", "UTC").what.startswith(
+        "Count of requests that overrules a measured outage"
+    )
+    assert effects(late(counted_outage(failed=50))) == [("requests", "2026-11", 12, 6, "1.64", "0.82")]
+
+
+@pytest.mark.parametrize(("failed", "total"), [(100, 100), (0, 0)])
+def test_timely_counts_that_confirm_an_outage_or_leave_it_to_the_probes_are_not_marked(failed, total):
+    assert late(counted_outage(failed, total)) == []
+
+
+def test_a_count_that_reaches_into_the_future_is_marked_with_the_outages_that_it_hides():
+    story = begun(BY_REQUESTS).at("2026-11-09 12:00")
+    story.record(events.RequestsCounted("app", instant(story.now), instant("2099-01-01 00:00"), 1, 0))
+    file = b"\n".join(finish(story, OUTAGE).entries)
+    for option in "--credits", "--late-facts":
+        shown = CliRunner().invoke(app, ["replay", "-", option], input=file).output
+        assert "Count of requests that ends in the future, from 9 Nov 2026, 12:00" in shown
+        assert "Credit CHF 0.00 instead of CHF 1.64." in shown
+
+
+def test_a_correction_and_a_count_cannot_cover_for_each_other():
+    story = counted_outage(failed=0).at(LATER)
+    story.record(corrected(*OUTAGE, "up"))
+    assert [(one.detail, one.down_before_ms) for one in late(story)] == [("overruling", 12 * HOUR)]
+
+
+def ticket_story(*steps, **rule):
+    """A ticket that is due at 10:00. Each step is a time of that day, an event's type, and its severity."""
+    support = replace(TERMS.support, late_credit=LateCredit(hours_of_fee=Decimal(24), **rule))
+    story = begun(replace(TERMS, support=support)).at("2026-11-10 09:00")
+    story.record(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", instant(story.now)))
+    for time, kind, *severity in steps:
+        recorded, _, stated = time.partition(" as of ")
+        at = instant(f"2026-11-10 {stated or recorded}")
+        story.at(f"2026-11-10 {recorded}").record(kind("A-1", "T-1", *severity, at))
+    return finish(story)
+
+
+SEVERITY, RESPONSE, CLOSING = events.SeverityChanged, events.FirstResponseSent, events.TicketClosed
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [("10:02 as of 09:59", SEVERITY, "limited"), ("10:03", RESPONSE), ("10:04", SEVERITY, "down")],
+        [("09:30", SEVERITY, "limited"), ("12:00", RESPONSE)],
+        [("09:30", SEVERITY, "limited"), ("09:31", SEVERITY, "serious"), ("12:00", RESPONSE)],
+    ],
+)
+def test_a_lowered_severity_is_marked_with_the_verdict_and_the_credit_that_it_changed(steps):
+    story = ticket_story(*steps)
+    assert worded(story) == [
+        ("severity", TAKEN_BACK),
+        ("severity", "The deadline no longer counts as missed."),
+    ]
+    assert word_late_fact(late(story)[0], "en", "UTC").what.startswith("Lowering of the severity")
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [("09:30", SEVERITY, "limited"), ("09:50", RESPONSE)],
+        [("11:00", SEVERITY, "limited"), ("12:00", RESPONSE)],
+        [("12:00", RESPONSE), ("12:01", CLOSING)],
+        [("09:30", CLOSING), ("09:31", RESPONSE)],
+        [("11:00", CLOSING), ("11:01", events.TicketReopened), ("16:00", RESPONSE)],
+    ],
+)
+def test_a_lowering_or_a_closing_that_changes_nothing_is_not_marked(steps):
+    assert late(ticket_story(*steps, every_minutes=60)) == []
+
+
+def test_closing_an_unanswered_ticket_is_marked_with_the_credit_that_it_stopped():
+    story = ticket_story(("09:30", CLOSING), ("16:00", RESPONSE), every_minutes=60)
+    assert worded(story) == [("closing", "Credit CHF 0.00 instead of CHF 19.73.")]
+    assert word_late_fact(late(story)[0], "en", "UTC").what.startswith("Closing of an unanswered ticket")
+
+
+TERMINATING = replace(TERMS.uptime, termination=(Termination(1, 1),))
+BY_CLAIM = replace(TERMS.credits, claim=Claim(30))
+
+
+@pytest.mark.parametrize(
+    ("base", "plan", "expected"),
+    [
+        ({"uptime": TERMINATING}, Plan(uptime=TERMS.uptime), "The right to terminate no longer applies."),
+        ({}, Plan(uptime=TERMINATING), "The SLA now gives a right to terminate."),
+        (
+            {},
+            Plan(credits=BY_CLAIM),
+            "The credit now has to be claimed. The time limit for claiming it is now 30 days.",
+        ),
+        (
+            {"credits": BY_CLAIM},
+            Plan(credits=replace(BY_CLAIM, claim=Claim(1))),
+            "The time limit for claiming it is now 1 day.",
+        ),
+        (
+            {},
+            Plan(credits=replace(TERMS.credits, at_end="forfeited")),
+            "The credit now lapses when the subscription ends.",
+        ),
+        (
+            {},
+            Plan(quota=None),
+            "The subscription year that began in this month includes 0 min of support instead of 1 h.",
+        ),
+    ],
+)
+def test_a_backdated_plan_is_marked_with_the_rights_and_conditions_that_it_changed(base, plan, expected):
+    story = finish(begun(replace(TERMS, plans={"other": plan}, **base)), OUTAGE)
+    story.at(LATER).record(changed("2026-11-01", plan="other"))
+    assert worded(story) == [("plan", expected)]
+    [fact] = late(story)
+    assert fact.credits == (("S-1/uptime/2026-11",) if "credit" in expected or "claim" in expected else ())
+    assert len({word_late_fact(fact, language, "UTC").effect for language in LANGUAGES}) == len(LANGUAGES)
+
+
+def test_a_price_from_today_on_is_not_marked_for_raising_the_quota():
+    story = begun().at("2026-11-09 14:00")
+    story.record(changed("2026-11-09", price="5000.00"))
+    assert late(story) == []
+
+
+def test_a_backdated_end_is_marked_on_the_ticket_that_it_left_uncovered():
+    story = begun().at("2026-11-10 09:00")
+    story.record(cancelled("2026-11-05"))
+    story.record(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", instant(story.now)))
+    assert worded(story) == [("end", "The ticket is no longer covered by the SLA.")]
+
+
+def test_work_is_marked_only_if_its_date_moves_it_to_another_year():
+    story = begun().at("2027-10-30 09:00")
+    story.record(events.TicketOpened("A-1", "S-1", "T-1", "down", "account", instant(story.now)))
+    story.record(events.WorkLogged("A-1", "T-1", "w-1", 10, instant("2027-10-01 09:00")))
+    assert late(story) == []
+    story.at("2027-11-02 09:00").record(
+        events.WorkLogged("A-1", "T-1", "w-2", 5, instant("2027-10-30 09:00"))
+    )
+    found = [(one.detail, one.month, *one.changes) for one in late(story)]
+    assert found == [
+        ("work", "2026-11", FieldChange("used_minutes", 10, 15)),
+        ("work", "2027-11", FieldChange("used_minutes", 5, 0)),
+    ]
+
+
+def test_a_result_without_words_is_shown_by_its_name():
+    [fact] = late(counted_outage(failed=0))
+    fact = dataclasses.replace(fact, detail="new", changes=(FieldChange("may_escalate", True, None),))
+    what, _, effect = word_late_fact(fact, "en", "UTC")
+    assert what.startswith("Count of requests from")
+    assert effect.endswith("may_escalate: – instead of True.")
+
+
+def test_a_released_program_still_rebuilds_a_ticket():
+    story = ticket_story(("11:00 as of 09:30", RESPONSE))
+    true, facts = story.projection.history, Facts()
+    for offset, entry in enumerate(story.entries):
+        facts.add(offset, decode_entry_with_event(entry))
+    own, terms = facts.of_account("A-1")[1:], Tickets(true).terms_of(true.tickets["T-1"])
+    missed = [is_deadline_missed(own, withheld, terms, story.now) for withheld in ((), {own[1].offset})]
+    assert missed == [False, True]
 
 
 def test_a_replay_file_says_which_states_are_not_the_probes():

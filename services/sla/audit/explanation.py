@@ -231,8 +231,10 @@ def _late_facts(replay: ReplayedCredit, credit: Credit, start: int, end: int) ->
     first, last = (month_name(local_date(at, replay.history.terms.zone)) for at in (start, end - 1))
     for one in find_late_facts(replay.facts, replay.history, credit.account) if replay.facts else ():
         is_within = first <= one.month <= last and (credit.cause == "uptime" or start <= one.stated_at <= end)
+        uptime = {(one.down_before_ms, one.missed_before), (one.down_after_ms, one.missed_after)}
+        is_about_uptime = not one.ticket and (len(uptime) > 1 or one.credits or not one.changes)
         if credit.credit in one.credits or (
-            is_within and one.subscription == credit.subscription and not one.ticket
+            is_within and one.subscription == credit.subscription and is_about_uptime
         ):
             yield one
 

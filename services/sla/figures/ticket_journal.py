@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from services.sla.audit.late_facts.facts import Fact
-from services.sla.audit.late_facts.rebuild import rebuild_ticket
+from services.sla.audit.late_facts.tickets import rebuild_ticket
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import History
 from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import NEVER
 from shared.contracts.status.account_month import SeverityChange, TicketChanges
+from shared.contracts.support.help_desks import NO_SLA
 from shared.events import FirstResponseSent, SeverityChanged, TicketOpened, TicketWithdrawn
 from shared.time import MINUTE
 
@@ -75,12 +76,13 @@ class TicketJournal:
     def _is_replaced(self, old: _Ticket) -> bool:
         """No event says "moved". A move opens a ticket with the same receipt and response, and withdraws the
         old one as of its receipt; release 0.3.0 and earlier ones often dated that at the move. A withdrawal
-        alone, whatever its date, must not make a missed deadline vanish."""
+        alone, or a move to nobody, must not make a missed deadline vanish."""
         received_at = old.opening.received_at
         return any(
             (old.is_void and not new.is_void and (account != old.opening.account or new.opened > old.opened))
             or (new.opened > old.opened and abs(new.opened - old.withdrawn) <= _MOVE_MS)
             for account in self._replica.accounts_sharing(received_at)
+            if account != NO_SLA
             for new in self._read(account).received.get(received_at, ())
             if _has_response_of(new, old)
         )

@@ -166,6 +166,11 @@ def change_severity(
     ]
 
 
+def is_higher(severity: Severity, other: Severity) -> bool:
+    """Whether `severity` is more urgent than `other`."""
+    return _RANK[severity] > _RANK[other]
+
+
 def move_deadline(
     deadline: TicketHistory | Resolution,
     ticket: TicketHistory,
@@ -182,7 +187,7 @@ def move_deadline(
     """
     if at > deadline.due_at:
         return False
-    raised = _RANK[ticket.severity] > _RANK[before]
+    raised = is_higher(ticket.severity, before)
     due = terms.due(at if raised else ticket.received_at, ticket.severity, rows)
     if moves := due[0] < deadline.due_at if raised else due[0] > deadline.due_at:
         deadline.due_at, deadline.at_risk_at = due

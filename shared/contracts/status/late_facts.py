@@ -12,7 +12,20 @@ LateKind = Literal[
     "state", "correction", "import", "maintenance", "start", "price", "plan", "targets", "change", "end",
     "terms", "severity", "response", "closing", "reopening", "withdrawal", "requests",
 ]  # fmt: skip
-"""`change`: of more than one of price, plan and targets."""
+"""`change`: of more than one of price, plan and targets, or any event that has no kind of its own."""
+FieldValue = bool | int | str | None
+
+
+@dataclass(frozen=True)
+class FieldChange:
+    """A right, a condition of payment or another result that a late fact changed. What is false is null."""
+
+    field: str
+    """Such as `may_terminate`, `claim`, `is_forfeited`, `quota_minutes` or `uncovered`."""
+    before: FieldValue
+    after: FieldValue
+    credit: str | None = None
+    """The credit whose condition it is."""
 
 
 @dataclass(frozen=True)
@@ -43,6 +56,11 @@ class LateFact:
     reasons: tuple[str, ...] = ()
     resolution_missed_before: bool = False
     resolution_missed_after: bool = False
+    changes: tuple[FieldChange, ...] = ()
+    """What it did to all other results. A quota year belongs to the month in which it began."""
+    detail: str = ""
+    """Narrows `kind`: a count that is `overruling` an outage or ends in the `future`, the `lowering` of a
+    severity, the closing of an `unanswered` ticket, or `work` on one."""
 
 
 def for_customer(fact: LateFact) -> LateFact:

@@ -19,7 +19,7 @@ from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.audit.journal import Journal
 from services.sla.audit.late_facts.facts import ProbeWatch
-from services.sla.projections.availability import SubscriptionView, target_periods
+from services.sla.audit.late_facts.service_times import extend_times
 from services.sla.projections.credit_amounts import clip
 from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.subscriptions import SubscriptionHistory
@@ -83,15 +83,10 @@ def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
 
 
 def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[_Version]:
-    """A target that is taken off a subscription keeps the time before that was recorded."""
     times: dict[str, Spans] = {}
     for line, then in replay_contracts(own):
-        times = {target: clip(spans, -NEVER, line.recorded_at) for target, spans in times.items()}
-        for subscription in (one for one in then.subscriptions if one.subscription in subscriptions):
-            view = SubscriptionView(subscription, {}, then.history.terms, {})
-            for start, end, targets in target_periods(view, view.window_start, view.window_end):
-                for target in targets:
-                    times[target] = merge_overlaps([*times.get(target, ()), (start, end)])
+        own_now = (one for one in then.subscriptions if one.subscription in subscriptions)
+        times = extend_times(times, line.recorded_at, own_now, then.history.terms)
         bridge_hours = max(one.terms.bridge_hours for one in then.history.terms.since(date.min))
         by_requests = any(
             uptime.measure == "requests"

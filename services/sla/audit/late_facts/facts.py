@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sys import intern
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -18,30 +18,16 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from shared.kafka.blocking_reader import Record
 
 _PROBES = f"{PROBE_RESULTS.name}/"
-_UPTIME = (events.TargetStateChanged, events.TargetsObserved, events.TargetObserved)
+_Observation = events.TargetsObserved | events.TargetObserved
+_UPTIME = events.TargetStateChanged | _Observation
 _CLOSINGS = (events.TicketClosed, events.TicketReopened)
 _MAX_LISTS = 256
 _FILED_UNDER: dict[type, str] = {
-    events.TargetStateChanged: "target",
-    events.DowntimeCorrected: "target",
-    events.MaintenanceAnnounced: "target",
-    events.MaintenanceCancelled: "target",
-    events.RequestsCounted: "target",
-    events.SubscriptionStarted: "account",
-    events.SubscriptionStartedV2: "account",
-    events.SubscriptionChanged: "account",
-    events.SubscriptionCancelled: "account",
-    events.TicketOpened: "account",
-    events.SeverityChanged: "account",
-    events.FirstResponseSent: "account",
-    events.TicketWithdrawn: "account",
-    events.TicketClosed: "account",
-    events.TicketReopened: "account",
-    events.TermsPublished: "",
-    events.TermsPublishedV2: "",
-    events.TermsPublishedV3: "",
+    kind: next((field for field in ("account", "target") if field in kind.__struct_fields__), "")
+    for kind in get_args(events.Event)
+    if not issubclass(kind, events.ProbeEvent | events.ClockAdvanced | _Observation)
 }
-"""The events that downtime, verdicts and credits depend on, but for observations."""
+"""By the type of every event that results depend on, but for observations: the field that names its owner."""
 
 
 class Fact(Struct, array_like=True, gc=False):
@@ -124,7 +110,7 @@ class Facts(Struct):
                 event = replace(event, because=())
             filed = self._filed.setdefault(f"{field}/{getattr(event, field, '')}", [])
             filed.append(encode_state(Fact(offset, self.recorded_at, event, stated, author)))
-        elif isinstance(event, (events.TargetsObserved, events.TargetObserved)):
+        elif isinstance(event, _Observation):
             targets = event.targets if isinstance(event, events.TargetsObserved) else (event.target,)
             if not stated:
                 return self._add_probed(targets, int(event.through))
@@ -167,7 +153,7 @@ class Facts(Struct):
         return facts
 
     def of_account(self, account: str) -> list[Fact]:
-        """The events of its subscriptions and of its tickets' deadlines, in order."""
+        """The events of its subscriptions and of its tickets, in order."""
         return self._read(f"account/{account}")
 
     def of_terms(self) -> list[Fact]:

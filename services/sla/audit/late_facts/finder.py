@@ -2,32 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from datetime import date
-from functools import cache, lru_cache
-from typing import Any, NamedTuple, cast
+from functools import cache
+from heapq import merge
+from operator import attrgetter
 
-from msgspec.structs import replace
-
-from services.sla.audit.late_facts import rebuild
 from services.sla.audit.late_facts.facts import Fact, Facts
-from services.sla.audit.late_facts.outcomes import Outcome, month_outcomes
-from services.sla.audit.late_facts.rule import Candidate, Step, TicketChange, find_candidates, group_steps
+from services.sla.audit.late_facts.outcomes import Fields, Outcome, find_changes, month_outcomes, quota_fields
+from services.sla.audit.late_facts.rebuild import rebuild_subscription
+from services.sla.audit.late_facts.rule import Step, find_candidates, group_steps, offsets_of
+from services.sla.audit.late_facts.service_times import Times, cut_to_times, extend_times, hide_other_times
+from services.sla.audit.late_facts.shared_facts import SharedFacts
+from services.sla.audit.late_facts.tickets import TicketFacts
 from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.deadlines import ResponseTerms, TicketEnding, TicketHistory
 from services.sla.projections.history import History
-from services.sla.projections.late_credits import note_lateness
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
-from services.sla.projections.tickets import Tickets
-from services.sla.projections.timeline import Timeline
 from shared import calendar, events
 from shared.contracts.status.late_facts import LateFact
 from shared.money import Amount
-from shared.terms.versions import TermsVersions
 from shared.time import Instant
 
-_CACHED = 128
 _MOST_NAMED = 5
 """Targets, authors and reasons of one late fact: an import has a reason for each outage."""
 
@@ -39,7 +35,7 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
     if account is None:  # those who share their targets follow one another, and share the work
         in_order = sorted(history.subscriptions.values(), key=lambda one: sorted(all_targets(one)))
         accounts = list(dict.fromkeys(one.account for one in in_order))
-    finder = _Finder(facts, history)
+    shared = SharedFacts(facts, history)
     latest: dict[object, int] = {}
 
     def place(one: LateFact) -> int:
@@ -48,145 +44,145 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
         latest[key] = max(latest.get(key, 0), one.recorded_at)
         return latest[key]
 
-    return sorted((fact for one in accounts for fact in finder.of_account(one)), key=place)
+    return sorted((fact for one in accounts for fact in _of_account(shared, one)), key=place)
 
 
-class _Backdated(NamedTuple):
-    """A covered ticket that has candidates among its facts."""
-
-    name: str
-    ticket: TicketHistory
-    terms: ResponseTerms
-    facts: list[Fact]
-    candidates: Step
+def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
+    subscriptions: dict[str, list[Fact]] = {}
+    tickets: dict[str, list[Fact]] = {}
+    tickets_of: dict[str | None, list[list[Fact]]] = {}
+    for fact in shared.of_account(account):
+        match event := fact.event:  # what comes before a start or an opening was rejected
+            case events.TicketOpened():
+                if (
+                    tickets.setdefault(event.ticket, own := [fact]) is own
+                    and event.subscription in subscriptions
+                ):
+                    tickets_of.setdefault(event.subscription, []).append(own)
+            case _ if isinstance(event, events.TicketEvent):
+                tickets.get(event.ticket, []).append(fact)
+            case events.SubscriptionStarted() if event.price >= 0:
+                subscriptions.setdefault(event.subscription, [fact])
+            case events.SubscriptionChanged() | events.SubscriptionCancelled():
+                subscriptions.get(event.subscription, []).append(fact)
+    for name, own in subscriptions.items():
+        if (subscription := shared.history.subscriptions.get(name)) and subscription.account == account:
+            yield from _Finder(shared, subscription, own, tickets_of.get(name, [])).find()
 
 
 class _Finder:
-    def __init__(self, facts: Facts, history: History) -> None:
-        self._facts, self._history = facts, history
-        self._zone, self._tickets = history.terms.zone, Tickets(history)
-        self._terms = self._so_far(facts.of_terms())
-        self._target = cache(self._read_target)
-        self._shared = lru_cache(_CACHED)(self._rebuild_shared)
+    """Finds the late facts of a subscription with the facts `own`, and of its `tickets`."""
 
-    def of_account(self, account: str) -> Iterator[LateFact]:
-        subscriptions: dict[str, list[Fact]] = {}
-        tickets: dict[str, list[Fact]] = {}
-        for fact in self._so_far(self._facts.of_account(account)):
-            match event := fact.event:  # what comes before a start or an opening was rejected
-                case events.TicketOpened():
-                    tickets.setdefault(event.ticket, [fact])
-                case _ if isinstance(event, TicketChange):
-                    tickets.get(event.ticket, []).append(fact)
-                case events.SubscriptionStarted() if event.price >= 0:
-                    subscriptions.setdefault(event.subscription, [fact])
-                case events.SubscriptionChanged() | events.SubscriptionCancelled():
-                    subscriptions.get(event.subscription, []).append(fact)
-        backdated = [
-            _Backdated(name, ticket, terms, own, candidates)
-            for name, own in tickets.items()
-            if (candidates := find_candidates(own, self._zone))
-            if (ticket := self._history.tickets.get(name)) and ticket.account == account and ticket.covered
-            if (terms := self._tickets.terms_of(ticket))
+    def __init__(
+        self,
+        shared: SharedFacts,
+        subscription: SubscriptionHistory,
+        own: list[Fact],
+        tickets: list[list[Fact]],
+    ) -> None:
+        self._shared, self._subscription, self._own, self._zone = shared, subscription, own, shared.zone
+        self._later_terms = [one for one in shared.terms if one.offset > own[0].offset]
+        self._contract = find_candidates(self._later_terms, self._zone) + find_candidates(own, self._zone)
+        self._tickets = [
+            one
+            for facts in tickets
+            if (one := TicketFacts(shared, facts, own, self._contract)).candidates
+            if (true := shared.history.tickets.get(one.opened.ticket))
+            and true.account == subscription.account
         ]
-        for name, own in subscriptions.items():
-            if (subscription := self._history.subscriptions.get(name)) and subscription.account == account:
-                its = (one for one in backdated if one.ticket.subscription == name)
-                yield from self._of_subscription(
-                    subscription, own, {one.name: one for one in its if one.terms.terms.late_credit}
-                )
-        for one in backdated:
+
+    def find(self) -> Iterator[LateFact]:
+        yield from self._of_months()
+        for one in self._tickets:
             yield from self._of_ticket(one)
 
-    def _of_subscription(
-        self, subscription: SubscriptionHistory, own: list[Fact], tickets: dict[str, _Backdated]
-    ) -> Iterator[LateFact]:
-        """The credits of `tickets` count towards months: caps and repeated misses tie them to others."""
+    def _of_ticket(self, one: TicketFacts) -> Iterator[LateFact]:
+        month = calendar.month_of(calendar.local_date(one.opened.received_at, self._zone))
+        return self._compare(
+            one.opened.ticket, one.candidates, lambda withheld: {month: one.replay(withheld).outcome}
+        )
+
+    def _of_months(self) -> Iterator[LateFact]:
+        """The credits of tickets count towards months: caps and repeated misses tie them to others."""
+        shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
-        shared = find_candidates((one for one in self._terms if one.offset > own[0].offset), self._zone)
-        shared += [one for name in sorted(targets) for one in self._target(name)[1]]
-        offsets = {one.fact.offset for one in shared}
-
-        @cache
-        def rebuild_ticket(name: str, withheld: frozenset[int]) -> TicketHistory:
-            one = tickets[name]
-            rebuilt = rebuild.rebuild_ticket(one.facts, withheld, one.terms, self._history.recorded_at)
-            return replace(rebuilt, terms=one.ticket.terms, plan=one.ticket.plan)
-
-        def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
-            rebuilt = rebuild.rebuild_subscription(own, withheld, self._zone)
-            rebuilt.late_tickets = dict(subscription.late_tickets or {})
-            for name, one in tickets.items():
-                ticket = rebuild_ticket(name, withheld & {fact.offset for fact in one.facts})
-                note_lateness(rebuilt, name, ticket, cast(TicketEnding, ticket.ending))
-            view = SubscriptionView(rebuilt, *self._shared(targets, withheld & offsets))
-            return month_outcomes(view, self._history.recorded_at)
-
-        candidates = [*shared, *find_candidates(own, self._zone)]
-        candidates += [one for ticket in tickets.values() for one in ticket.candidates]
-        return self._compare(subscription, None, candidates, outcomes)
-
-    def _of_ticket(self, one: _Backdated) -> Iterator[LateFact]:
-        month = calendar.month_of(calendar.local_date(one.ticket.received_at, self._zone))
+        of_targets = [
+            one for name in sorted(times) for one in cut_to_times(shared.candidates_of(name), times[name])
+        ]
+        tickets = {one.opened.ticket: one for one in self._tickets if one.can_change(true)}
+        of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
+        of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
+        of_quota = [one for one in of_account if one.kind != "start"]
+        for_view = offsets_of(of_targets) | {one.offset for one in self._later_terms}
+        quotas = cache(lambda withheld: self._quotas(tickets, of_quota, withheld) if of_quota else {})
 
         def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
-            given = one.facts, withheld, one.terms, self._history.recorded_at
-            resolution = one.ticket.resolution and rebuild.rebuild_ticket(*given).resolution
-            is_unresolved = resolution is not None and resolution.missed
-            return {month: Outcome(rebuild.is_deadline_missed(*given), is_resolution_missed=is_unresolved)}
+            rebuilt = rebuild_subscription(own, withheld, self._zone)
+            late = (true.late_tickets or {}) | {
+                name: one.replay(withheld).late for name, one in tickets.items()
+            }
+            rebuilt.late_tickets = {name: one for name, one in late.items() if one}
+            hidden = hide_other_times(times, rebuilt, true, shared.history.terms)
+            view = SubscriptionView(rebuilt, *shared.rebuild_view(targets, withheld & for_view, hidden))
+            months = month_outcomes(view, shared.history.recorded_at)
+            for month, fields in quotas(withheld & offsets_of(of_quota)).items():
+                outcome = months.get(month, Outcome())
+                months[month] = outcome._replace(fields=outcome.fields | fields)
+            return months
 
-        subscription = self._history.subscriptions[one.ticket.subscription]
-        return self._compare(subscription, one.name, one.candidates, outcomes)
+        return self._compare(None, [*of_targets, *of_account], outcomes)
+
+    def _find_times(self) -> Times:
+        times: Times = {}
+        for fact in merge(
+            self._own, self._later_terms, key=attrgetter("offset")
+        ):  # terms can bring a time zone
+            then = rebuild_subscription(
+                [one for one in self._own if one.offset <= fact.offset], (), self._zone
+            )
+            times = extend_times(times, fact.recorded_at, [then], self._shared.terms_after(fact.offset))
+        return times
+
+    def _quotas(
+        self, tickets: dict[str, TicketFacts], candidates: Step, withheld: frozenset[int]
+    ) -> dict[date, Fields]:
+        history, true = self._shared.history, self._subscription
+        worked = {name: history.tickets[name] for names in true.worked_tickets.values() for name in names}
+        worked |= {name: one.replay(withheld).ticket for name, one in tickets.items()}
+        # As of tomorrow at the earliest, or each price from today on would be marked until then.
+        last_day = calendar.local_date(max(one.fact.recorded_at for one in candidates), self._zone)
+        return quota_fields(
+            rebuild_subscription(self._own, withheld, self._zone),
+            true.quota_years,
+            {name: one for name, one in worked.items() if one.covered},
+            self._shared.terms_after(history.position, withheld),
+            max(history.recorded_at, calendar.next_day_start(last_day, self._zone)),
+        )
 
     def _compare(
         self,
-        subscription: SubscriptionHistory,
         ticket: str | None,
-        candidates: Sequence[Candidate],
+        candidates: Step,
         outcomes: Callable[[frozenset[int]], Mapping[date, Outcome]],
     ) -> Iterator[LateFact]:
         """Withholds all candidates, and admits them step by step."""
-        withheld = frozenset(one.fact.offset for one in candidates)
+        withheld = offsets_of(candidates)
         after = outcomes(withheld) if candidates else {}
         for step in group_steps(candidates):
-            withheld -= {one.fact.offset for one in step}
+            withheld -= offsets_of(step)
             before, after = after, outcomes(withheld)
             for month in sorted({*before, *after}):
                 if (old := before.get(month, Outcome())) != (new := after.get(month, Outcome())):
-                    yield _late_fact(self._part_about(step, month), subscription, ticket, month, old, new)
+                    yield _late_fact(
+                        self._part_about(step, month), self._subscription, ticket, month, old, new
+                    )
 
     def _part_about(self, step: Step, month: date) -> Step:
         """The candidates that state a time in the month, or else the last before: a step can span years."""
         start, end = (calendar.day_start(day, self._zone) for day in (month, calendar.next_month(month)))
         earlier = [one for one in step if one.stated_at < end] or step[:1]
-        return [one for one in earlier if one.stated_at >= start] or earlier[-1:]
-
-    def _so_far(self, facts: list[Fact]) -> list[Fact]:
-        history = self._history
-        return [one for one in facts if one.offset <= history.position and not history.is_held(one.offset)]
-
-    def _read_target(self, name: str) -> tuple[list[Fact], list[Candidate]]:
-        facts = self._so_far(self._facts.of_target(name))
-        return facts, find_candidates(facts, self._zone)
-
-    def _rebuild_shared(
-        self, targets: frozenset[str], withheld: frozenset[int]
-    ) -> tuple[dict[str, Timeline], TermsVersions, dict[Any, Any]]:
-        """The timelines, the terms and the cache of a view."""
-        timelines = {name: self._history.targets.get(name) or Timeline() for name in targets}
-        for name, true in timelines.items():
-            facts, candidates = self._target(name)
-            if any(one.fact.offset in withheld for one in candidates):
-                probed = self._facts.probed_through(name)
-                timelines[name] = rebuild.rebuild_timeline(facts, withheld, true.through, probed)
-        is_whole = all(one.offset not in withheld for one in self._terms)
-        return (
-            timelines,
-            self._history.terms
-            if is_whole
-            else rebuild.rebuild_terms(self._terms, withheld, self._history.terms),
-            {},
-        )
+        within = [one for one in earlier if one.stated_at >= start]
+        return [one for one in within if not one.is_outside] or within or earlier[-1:]
 
 
 def _late_fact(
@@ -196,6 +192,8 @@ def _late_fact(
         values = (getattr(source, field, "") for one in step for source in (one.fact, one.fact.event))
         return tuple(dict.fromkeys(filter(None, values)))[:_MOST_NAMED]
 
+    changes = find_changes(old, new)
+    credits = {one[0] for one in old.credits ^ new.credits} | {one.credit for one in changes if one.credit}
     only_counting = old.down_ms == new.down_ms and old.counted_ms != new.counted_ms
     return LateFact(
         kind=step[0].kind,
@@ -210,11 +208,13 @@ def _late_fact(
         credit_before=Amount(sum(total for _, total in old.credits)),
         credit_after=Amount(sum(total for _, total in new.credits)),
         currency=subscription.currency,
-        credits=tuple(sorted({credit for credit, _ in old.credits ^ new.credits})),
+        credits=tuple(sorted(credits)),
         ticket=ticket,
         targets=named("target"),
         authors=named("author"),
         reasons=named("reason"),
         resolution_missed_before=old.is_resolution_missed,
         resolution_missed_after=new.is_resolution_missed,
+        changes=changes,
+        detail=step[0].detail,
     )

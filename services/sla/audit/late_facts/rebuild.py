@@ -1,4 +1,4 @@
-"""Rebuilds timelines, subscriptions, terms and tickets from their facts, with some facts withheld.
+"""Rebuilds timelines, subscriptions and terms from their facts, with some facts withheld.
 
 A withheld fact counts only from when it was recorded; an uptime that is not the probes' own does not count at
 all. With nothing withheld, the result is the projection's: events that it rejects are skipped here, too.
@@ -15,18 +15,13 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from services.sla.audit.late_facts.facts import Fact
-from services.sla.audit.late_facts.rule import TicketChange
-from services.sla.projections import deadlines, timeline
-from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketEnding, TicketHistory
+from services.sla.projections import timeline
 from services.sla.projections.failed_requests import add_count, check_count
-from services.sla.projections.history import History
-from services.sla.projections.resolution import ResolutionClock
 from services.sla.projections.subscriptions import (
     SubscriptionHistory,
     change_subscription,
     start_subscription,
 )
-from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import Timeline
 from shared import events
 from shared.calendar import local_date
@@ -103,67 +98,19 @@ def _splice(before: ByDate[T], after: ByDate[T], day: date) -> ByDate[T]:
 
 def rebuild_terms(facts: Iterable[Fact], withheld: Withheld, true: TermsVersions) -> TermsVersions:
     """The versions of the terms. One that is withheld takes effect on the day after it was recorded."""
-    terms, dated = TermsVersions(), []
+    terms, dated, withheld_at = TermsVersions(), [], None
     for fact in facts:
         assert isinstance(fact.event, events.TermsPublished)  # noqa: S101
         with suppress(TermsRejected):
             publish_terms(terms, fact.event, fact.recorded_at)
             new = terms.accepted[-1]
-            dated.append((_day_after(fact, terms.zone) if fact.offset in withheld else new.effective_on, new))
+            # A customer's file repeats a publication for each further plan, and the repeat waits with it.
+            withheld_at = fact.recorded_at if fact.offset in withheld else withheld_at
+            earliest = _day_after(fact, terms.zone) if fact.recorded_at == withheld_at else date.min
+            dated.append((max(earliest, new.effective_on), new))
     in_force = dict(sorted(dated, key=lambda one: (one[0], one[1].effective_on)))
-    return replace(true, versions=[replace(one, effective_on=day) for day, one in in_force.items()])
-
-
-def is_deadline_missed(facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int) -> bool:
-    """Whether a ticket's first response was late, or is overdue at `now`. `facts` begin with its opening."""
-    ticket = rebuild_ticket(facts, withheld, terms, now)
-    return ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
-
-
-def rebuild_ticket(
-    facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
-) -> TicketHistory:
-    """A ticket's deadlines and its ending at `now` (ms). `facts` begin with its opening."""
-    first, *others = facts
-    opened = first.event
-    assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    name, history = opened.ticket, History()
-    ticket = TicketHistory(opened.account, "", True, opened.kind, opened.severity, opened.received_at)
-    tickets = _TicketsWithoutCredits(history, terms)
-    deadlines.set_first_deadline(name, ticket, terms)
-    ticket.ending = TicketEnding()
-    if terms.terms.resolution:
-        ticket.resolution = Resolution()
-        clock = ResolutionClock(name, ticket, ticket.resolution, terms)
-        clock.start()
-        clock.set_timer()
-    history.tickets[name] = ticket
-    for fact in [*others, Fact(-1, now, events.ClockAdvanced())]:
-        while _is_due(history.tickets[name], fact.recorded_at):
-            tickets.on_due(name)
-        while _is_due(history.tickets[name].resolution, fact.recorded_at):
-            tickets.on_resolution_due(name)
-        if isinstance(event := fact.event, TicketChange):
-            tickets.apply(replace(event, at=fact.recorded_at) if fact.offset in withheld else event)
-    return history.tickets[name]
-
-
-class _TicketsWithoutCredits(Tickets):
-    """The projection's rules for tickets under given terms, without a subscription."""
-
-    def __init__(self, history: History, terms: ResponseTerms) -> None:
-        super().__init__(history)
-        self._terms = terms
-
-    def terms_of(self, *_: object, **__: object) -> ResponseTerms:
-        return self._terms
-
-    def credit_lateness(self, *_: object, **__: object) -> tuple[()]:
-        return ()
-
-
-def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:
-    return deadline is not None and deadline.timer_at is not None and deadline.timer_at <= now
+    versions = [replace(one, effective_on=day) for day, one in in_force.items()]
+    return replace(true, versions=versions, accepted=terms.accepted)
 
 
 def _day_after(fact: Fact, zone: str) -> date:

@@ -1,21 +1,26 @@
 """The one rule for late facts.
 
-An event is late if it changes downtime, a verdict or a credit, and either was recorded over a quarter of an
-hour after a time that it states, or states an uptime that is not the probes' own.
+An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
+it states, or states an uptime that is not the probes' own. Three timely events are treated alike, because the
+vendor alone can undo a promise with them: a count of requests that overrules an outage, the lowering of a
+severity, and the closing of an unanswered ticket.
 
-Events that meet the second half are *candidates*. To see what they change, history is computed as if none of
-them reached back before it was recorded, and again with one more each time. So an effect that shows only
-when the month closes is found, two events cannot cover for each other, and the effects add up.
+Events that are late if they change anything are *candidates*. History is computed as if none of them reached
+back before it was recorded, and again with one more each time. So an effect that shows only when the month
+closes is found, two events cannot cover for each other, and the effects add up.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from msgspec import UNSET
 
 from services.sla.audit.late_facts.facts import Fact
+from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.deadlines import is_higher
 from shared import events
 from shared.calendar import day_start
 from shared.contracts.status.late_facts import LateKind
@@ -25,14 +30,8 @@ GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
-TicketChange = (
-    events.SeverityChanged
-    | events.FirstResponseSent
-    | events.TicketClosed
-    | events.TicketReopened
-    | events.TicketWithdrawn
-)
-_TICKET_KINDS: dict[type[TicketChange], LateKind] = {
+_TIMELY = ("overruling", "future", "lowering", "unanswered")
+_TICKET_KINDS: dict[type, LateKind] = {
     events.SeverityChanged: "severity",
     events.FirstResponseSent: "response",
     events.TicketClosed: "closing",
@@ -47,22 +46,83 @@ class Candidate(NamedTuple):
     kind: LateKind
     stated_at: int
     fact: Fact
+    detail: str = ""
+    """As in `LateFact`."""
+    is_outside: bool = False
+    """Whether it is an observation, or a state from before or after the subscription had the target."""
 
     @property
     def delay_ms(self) -> int:
-        if isinstance(count := self.fact.event, events.RequestsCounted):  # agents count up to an hour at once
-            return self.fact.recorded_at - min(count.until, count.since + HOUR)
-        return self.fact.recorded_at - self.stated_at
+        count = self.fact.event
+        return self.fact.recorded_at - (
+            _counted_at(count) if isinstance(count, events.RequestsCounted) else self.stated_at
+        )
+
+
+def _counted_at(count: events.RequestsCounted) -> int:
+    return min(count.until, count.since + HOUR)  # agents count up to an hour at once
 
 
 Step = list[Candidate]
 """Candidates that are judged and shown as one."""
 
 
-def find_candidates(facts: Iterable[Fact], zone: str) -> list[Candidate]:
-    """The probes' own states are never among them, however long an agent has kept its results on disk."""
-    stating = (Candidate(*found, fact) for fact in facts if (found := _statement(fact, zone)))
-    return [one for one in stating if one.delay_ms > GRACE_MS or one.kind in _NOT_THE_PROBES]
+def offsets_of(candidates: Iterable[Candidate]) -> frozenset[int]:
+    """The offsets by which candidates are withheld."""
+    return frozenset(one.fact.offset for one in candidates)
+
+
+def find_candidates(
+    facts: Iterable[Fact], zone: str, outages: list[DownSpan] | None = None
+) -> list[Candidate]:
+    """The candidates among the facts of one target, subscription or ticket, or of the terms. `outages` are
+    the target's, in order, as they were reported.
+
+    The probes' own states are never candidates, however long an agent has kept its results on disk.
+    """
+    stating = (
+        Candidate(*found, fact, detail)
+        for fact, detail in find_details(facts, outages)
+        if (found := _statement(fact, zone))
+    )
+    return [
+        one
+        for one in stating
+        if one.delay_ms > GRACE_MS or one.kind in _NOT_THE_PROBES or one.detail in _TIMELY
+    ]
+
+
+def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
+    """Yields each fact with its `LateFact.detail`. The arguments are those of `find_candidates`."""
+    severity: events.Severity = "limited"
+    is_answered = False
+    for fact in facts:
+        detail = ""
+        match event := fact.event:
+            case events.TicketOpened():
+                severity = event.severity
+            case events.SeverityChanged():
+                detail, severity = "lowering" if is_higher(severity, event.severity) else "", event.severity
+            case events.FirstResponseSent():
+                is_answered = True
+            case events.TicketClosed() if not is_answered:
+                detail = "unanswered"
+            case events.WorkLogged() | events.WorkCorrected():
+                detail = "work"
+            case events.RequestsCounted() if event.until > fact.recorded_at + GRACE_MS:
+                detail = "future"
+            case events.RequestsCounted() if outages and _overrules(event, fact.recorded_at, outages):
+                detail = "overruling"
+        yield fact, detail
+
+
+def _overrules(count: events.RequestsCounted, recorded_at: int, outages: list[DownSpan]) -> bool:
+    """Whether a timely count states less downtime than the outages have in its interval."""
+    if recorded_at - _counted_at(count) > GRACE_MS:
+        return False
+    first, last = (bisect_left(outages, (at,)) for at in (count.since, count.until))
+    down_ms = total_ms(clip(outages[max(first - 1, 0) : last], count.since, count.until))
+    return (count.until - count.since) * count.failed < down_ms * count.total
 
 
 def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
@@ -72,8 +132,8 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
             return ("state", at) if fact.stated else None
         case events.RequestsCounted():
             return "requests", event.since
-        case _ if isinstance(event, TicketChange):
-            return _TICKET_KINDS[type(event)], event.at
+        case _ if isinstance(event, events.TicketEvent) and not isinstance(event, events.TicketOpened):
+            return _TICKET_KINDS.get(type(event), "change"), event.at
         case events.DowntimeCorrected():
             return "import" if event.imported else "correction", event.starts_at
         case events.MaintenanceAnnounced():
@@ -101,33 +161,41 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
     """Groups candidates of one kind that were recorded together, such as an import, and the running reports
     of another monitor. One that goes back on its group begins a new step, lest the two cancel out unseen.
 
-    The start of a subscription comes first: nothing has an effect without it.
+    The start of a subscription comes first, and another monitor's states next: nothing has an effect without
+    them.
     """
     steps: list[Step] = []
-    latest: dict[str, tuple[Step, dict[str | None, Candidate]]] = {}
-    for one in sorted(candidates, key=lambda one: (one.kind != "start", one.fact.offset)):
+    latest: dict[object, tuple[Step, dict[str | None, Candidate]]] = {}
+    reports: Step = []
+    last_states: dict[str | None, int] = {}
+    for one in sorted(candidates, key=lambda one: one.fact.offset):
         target = getattr(one.fact.event, "target", None) or getattr(one.fact.event, "ticket", None)
-        step, by_target = latest.get(one.kind, ([], {}))
+        if one.kind == "state":
+            last = last_states.get(target, -1)
+            last_states[target] = last if one.is_outside else max(last, one.stated_at)
+            if one.is_outside or (one.delay_ms < DAY and one.stated_at > last):
+                reports.append(one)
+                continue
+        step, by_target = latest.get((one.kind, one.detail), ([], {}))
         if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target)):
-            step, by_target = latest[one.kind] = [], {}
+            step, by_target = latest[one.kind, one.detail] = [], {}
             steps.append(step)
         step.append(one)
         by_target[target] = one
-    return steps
+    return sorted(filter(None, [reports, *steps]), key=lambda step: step[0].kind != "start")
 
 
 def _continues(one: Candidate, last: Candidate) -> bool:
-    is_running_report = one.kind in ("state", "requests") and max(one.delay_ms, last.delay_ms) < DAY
+    is_running_report = one.kind == "requests" and max(one.delay_ms, last.delay_ms) < DAY
     batch = getattr(one.fact.event, "batch", None)
     is_same_batch = batch is not None and batch == getattr(last.fact.event, "batch", None)
     return is_running_report or is_same_batch or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
 
 
 def _goes_back(one: Candidate, last: Candidate | None) -> bool:
-    """An import states its whole period and then its outages; an observation only ever adds time."""
+    """An import states its whole period and then its outages."""
     event = one.fact.event
     is_imported_outage = (
         isinstance(event, events.DowntimeCorrected) and event.imported and event.state == "down"
     )
-    only_adds = is_imported_outage or isinstance(event, events.TargetsObserved)
-    return last is not None and one.stated_at <= last.stated_at and not only_adds
+    return last is not None and one.stated_at <= last.stated_at and not is_imported_outage

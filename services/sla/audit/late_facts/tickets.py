@@ -1,0 +1,144 @@
+"""Replays one ticket by the projection's own rules, with some of its facts withheld."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from datetime import date
+from typing import Any, NamedTuple, cast
+
+from msgspec.structs import replace
+
+from services.sla.audit.late_facts.facts import Fact
+from services.sla.audit.late_facts.outcomes import Outcome, ticket_outcome
+from services.sla.audit.late_facts.rebuild import Withheld, rebuild_subscription
+from services.sla.audit.late_facts.rule import Step, find_candidates, find_details, offsets_of
+from services.sla.audit.late_facts.shared_facts import SharedFacts
+from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketHistory, is_higher
+from services.sla.projections.history import History, InvalidEvent
+from services.sla.projections.quota import count_work
+from services.sla.projections.subscriptions import LateTicket, SubscriptionHistory, start_subscription
+from services.sla.projections.tickets import Tickets
+from shared import events
+from shared.money import Amount
+from shared.time import DAY
+
+
+class ReplayedTicket(NamedTuple):
+    """A ticket, what it comes to, and what its subscription has noted about a late response."""
+
+    ticket: TicketHistory
+    outcome: Outcome
+    late: LateTicket | None
+
+
+class TicketFacts:
+    """The `facts` of a ticket, which begin with its opening, under the subscription with the facts `own`.
+
+    `contract` has the candidates of the subscription and of the terms. They are the ticket's, too, if it was
+    received before they would apply if they were withheld.
+    """
+
+    def __init__(self, shared: SharedFacts, facts: list[Fact], own: list[Fact], contract: Step) -> None:
+        self._shared, self._facts, self._own = shared, facts, own
+        self._replayed: dict[frozenset[int], ReplayedTicket] = {}
+        self.opened = opened = cast(events.TicketOpened, facts[0].event)
+        self.candidates = find_candidates(facts, shared.zone) + [
+            one
+            for one in contract
+            if one.kind != "start" and one.fact.offset < facts[0].offset
+            if opened.received_at < one.fact.recorded_at + 2 * DAY
+        ]
+
+    def replay(self, withheld: frozenset[int]) -> ReplayedTicket:
+        """The ticket as it stands today if the facts at these offsets are withheld."""
+        withheld &= offsets_of(self.candidates)
+        if withheld not in self._replayed:
+            shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
+            known = [one for one in self._own if one.offset < offset]
+            subscription = rebuild_subscription(known, withheld, shared.zone)
+            history = History(
+                recorded_at=shared.history.recorded_at,
+                terms=shared.terms_after(offset, withheld),
+                subscriptions={subscription.subscription: subscription},
+            )
+            emitted = replay_ticket(history, self._facts, withheld)
+            ticket, late = history.tickets[name], (subscription.late_tickets or {}).get(name)
+            self._replayed[withheld] = ReplayedTicket(ticket, ticket_outcome(ticket, emitted), late)
+        return self._replayed[withheld]
+
+    def can_change(self, subscription: SubscriptionHistory) -> bool:
+        """Whether its candidates can change a credit or a quota of the subscription."""
+        offsets, seen = sorted(offsets_of(self.candidates)), set()
+        for index in range(len(offsets) + 1):
+            ticket, _, late = self.replay(frozenset(offsets[index:]))
+            work = (count_work(subscription, one, self._shared.history.terms) for one in ticket.work.values())
+            seen.add((late, ticket.covered, *work))
+        return len(seen) > 1
+
+
+def replay_ticket(
+    history: History, facts: Sequence[Fact], withheld: Withheld, tickets: Tickets | None = None
+) -> list[events.EmittedEvent]:
+    """Adds the ticket to `history`, as of its time, and returns the events that it causes, but for credits.
+    `facts` begin with the opening, and `history` has the subscription and the terms that were known then.
+
+    A withheld event happens when it was recorded. A withheld lowering of the severity does not happen at all,
+    and a withheld closing of the unanswered ticket waits for the first response.
+    """
+    opened, tickets = facts[0].event, tickets or Tickets(history)
+    assert isinstance(opened, events.TicketOpened)  # noqa: S101
+    name, emitted, closing = opened.ticket, [*tickets.apply(opened)], None
+
+    def advance_clock(now: int) -> None:
+        while _is_due(history.tickets[name], now):
+            emitted.append(tickets.on_due(name))
+            tickets.credit_lateness(name, history.tickets[name], now)
+        while _is_due(history.tickets[name].resolution, now):
+            emitted.extend(tickets.on_resolution_due(name))
+
+    for fact, detail in list(find_details(facts))[1:]:
+        advance_clock(fact.recorded_at)
+        event: Any = fact.event
+        if is_withheld := fact.offset in withheld:
+            event = replace(event, at=max(event.at, fact.recorded_at))
+        if isinstance(event, events.SeverityChanged) and (is_withheld or detail != "lowering"):
+            # Only a rise counts: without the lowering before it, a later rise may lead downwards.
+            if not is_higher(event.severity, history.tickets[name].severity):
+                continue
+        elif is_withheld and detail == "unanswered":
+            closing = event
+            continue
+        with suppress(InvalidEvent):
+            emitted += tickets.apply(event)
+        if closing and isinstance(event, events.FirstResponseSent):
+            emitted += tickets.apply(replace(closing, at=max(closing.at, event.at)))
+        if isinstance(event, events.FirstResponseSent | events.TicketReopened):
+            closing = None
+    advance_clock(history.recorded_at)
+    return emitted
+
+
+def rebuild_ticket(
+    facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
+) -> TicketHistory:
+    """A ticket's deadlines under given `terms` at `now` (ms). `facts` begin with its opening."""
+
+    class UnderTerms(Tickets):
+        def terms_of(self, *_: object, **__: object) -> ResponseTerms:
+            return terms
+
+    own = list(facts)
+    opened = own[0].event
+    assert isinstance(opened, events.TicketOpened)  # noqa: S101
+    name, always = opened.subscription or "", date(1970, 1, 1)
+    start = events.SubscriptionStarted(
+        opened.account, name, terms.deployment, (), Amount(0), "", "year", always, ""
+    )
+    history = History(recorded_at=now, subscriptions={name: start_subscription(start)})
+    replay_ticket(history, own, withheld, UnderTerms(history))
+    return history.tickets[opened.ticket]
+
+
+def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:
+    return deadline is not None and deadline.timer_at is not None and deadline.timer_at <= now
