@@ -129,6 +129,13 @@ def test_a_withdrawal_that_is_no_move_leaves_the_verdict(stories):
     assert outcomes(replica_of(*stories())) == {"T-1": "late"}
 
 
+def test_a_move_to_no_customer_leaves_the_verdict():
+    story = subscribed().at(TEN)
+    story.record(opened(TEN))
+    story.at(NOON).record(opened(TEN, ticket="T-2", subscription=None, account="unknown"), withdrawn(TEN))
+    assert outcomes(replica_of(story)) == {"T-1": "missed"}
+
+
 def test_a_ticket_that_came_by_a_move_stays_missed_when_it_is_withdrawn():
     story = subscribed().at(TEN)
     story.record(opened(TEN, subscription=None))
