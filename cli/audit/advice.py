@@ -75,6 +75,10 @@ WHAT_TO_DO = {
         "The ledger has this entry, but billing has no event about it, so another billing system does not "
         "know it. Keep the database as it is, compare it with its backup, and find out who may write to it."
     ),
+    "unexplained-invoice": (
+        "This invoice was recorded after a restore, and its lines do not lead to its total, so a credit may "
+        "be deducted twice. Compare it with the customer's copy: docs/reference/restore.md says what to do."
+    ),
     "changed-price": (
         "Credits follow another price than the customer pays at Stripe. In the console, open Customers, "
         "Stripe, and choose Compare now. If the price changed before today, backdate it on the "

@@ -14,6 +14,7 @@ from cli.audit.billing_credits import compare_billing_credits
 from cli.audit.deductions import check_deductions
 from cli.audit.findings import Findings
 from cli.audit.input_events import compare_input_events
+from cli.audit.invoice_totals import compare_invoice_totals
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.state_changes import compare_states
 from cli.audit.topic_source import KafkaTopics, TopicSource
@@ -81,6 +82,7 @@ def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
                     lambda: compare_billing_credits(source, billing, settled_ms),
                 )
             )
+            findings.differences += compare_invoice_totals(billing, BillingSettings())
             findings.add(_compare_deductions(billing))
             findings.add(_compare_subscriptions(billing))
     return findings

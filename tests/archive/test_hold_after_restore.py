@@ -5,15 +5,17 @@ import socket
 import pytest
 
 from cli.archive.hold_after_restore import hold_after_restore
+from cli.audit.invoice_totals import compare_invoice_totals
 from services.billing.app import issue_and_update_gauges
 from services.billing.restore.invoices import confirm_restore
+from services.billing.settings import BillingSettings
 from shared.contracts.billing.invoices import GET_HOLD, LIST_INVOICES
 from shared.contracts.client import BILLING, SUPPORT
 from shared.contracts.support.backups import REPORT_BACKUP
 from shared.database import write_transaction
 from shared.time import HOUR
 from tests.activity import conftest
-from tests.billing.helper import ON_BOTH, RULES, Billing
+from tests.billing.helper import ON_BOTH, RULES, Billing, credit
 from tests.commands.helper import garant, refusal, run
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock
@@ -121,3 +123,43 @@ def test_today_warns_of_a_missing_or_old_backup(engines, tmp_path, monkeypatch):
         clock.now += later
         sign_in(browser)
         assert ("over 36 hours" in browser.get("/today").text) == is_old
+
+
+@ON_BOTH
+def test_today_settles_what_a_total_shows_as_deducted_and_asks_about_any_other_total(billing, tmp_path):
+    for subscription in ("S-1", "S-2"):
+        billing.book(credit("350.00", subscription=subscription))
+    hold_after_restore(DUMPED_AT)
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser, "bruno")
+
+    def record(subscription, number, total, **more):
+        sent = {"draft": f"2026-01-01/{subscription}", "issued_on": "2026-01-15", "total": total}
+        return post(browser, "/today/invoicing/sent", number=number, **sent, **more)
+
+    assert record("S-1", "2026-000003", "850.00").status_code == 303
+    assert billing.open_amounts() == {"S-1/uptime/2025-11": "0.00"}
+    ticked = {"total_confirmed": "2026-000004: 900.00"}
+    asked = record("S-2", "2026-000004", "900.00").text
+    assert "would have invoiced CHF 850.00" in asked
+    assert 'name="total_confirmed" value="2026-000004: 900.00"' in asked
+    assert record("S-2", "2026-000004", "901.00", **ticked).status_code == 422
+    assert record("S-2", "2026-000004", "900.00", **ticked).status_code == 303
+    found = compare_invoice_totals(billing.engine, BillingSettings())
+    assert [one.id for one in found] == ["unexplained-invoice:2026-000004"]
+    garant("credit settle S-2/uptime/2025-11 300.00 --key 2026-000004/2 --document 2026-000004")
+    assert list(compare_invoice_totals(billing.engine, BillingSettings())) == []
+
+
+def test_a_final_invoice_is_recorded_on_today_with_its_deduction(billing, tmp_path):
+    billing.change_price("2025-07-01", "1500.00")
+    billing.cancel("2026-01-01")
+    billing.book(credit("100.00"))
+    hold_after_restore(DUMPED_AT)
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser, "bruno")
+    assert 'value="2026-01-01/S-1"' in browser.get("/today/invoicing").text
+    sent = {"draft": "2026-01-01/S-1", "issued_on": "2026-01-15", "total": "51.23"}
+    assert post(browser, "/today/invoicing/sent", number="2026-000003", **sent).status_code == 303
+    assert billing.open_amounts() == {"S-1/uptime/2025-11": "0.00"}
+    assert 'value="2026-01-01/S-1"' not in browser.get("/today/invoicing").text

@@ -113,6 +113,8 @@ def record_use(
 def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy:
     if entry["kind"] != "settlement":
         return "void" if entry["kind"] == "reversal" else "invoice"
+    if entry["settlement_key"].startswith(f"{RESTORED}line/{document}/"):
+        return "invoice"
     if entry.get("document") is not None:
         is_lost_invoice = entry["settlement_key"].startswith(f"{RESTORED}{document}/")
         return "void" if is_lost_invoice else "other-system"

@@ -31,7 +31,8 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
     @routes.post("/lost-invoices", status_code=201, response_model=InvoiceResponse)
     def enter_invoice(body: EnterLostInvoice, response: Response) -> Invoice:
         """Enters an invoice that was issued after the dump, so that its term and its price settlements are
-        not charged again. The customer gets nothing. The same request again changes nothing (200)."""
+        not charged again, nor its credits deducted again. The customer gets nothing. A total that billing
+        cannot explain is refused. The same request again changes nothing (200)."""
         with read_transaction(engine) as connection:
             if read_counter(connection, counters, DUMPED_AT):
                 check_plausible(connection, body.number, rules, clock())
@@ -43,8 +44,9 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
             None if body.fee is None else parse_amount(body.fee),
             {start: parse_amount(amount) for start, amount in body.price_settlements.items()},
             parse_amount(body.total),
+            body.accept_total,
         )
-        response.status_code = 201 if record_lost_invoice(engine, lost, rules.zone) else 200
+        response.status_code = 201 if record_lost_invoice(engine, lost, rules.zone, rules, clock) else 200
         return read(body.number)
 
     @routes.post("/lost-voids", response_model=InvoiceResponse)
@@ -53,7 +55,7 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
         at = Instant(round(body.voided_at.timestamp() * 1_000))
         if not read(body.number).issued_at <= at <= clock():
             raise InvalidRequest(f"give a time between the issue of {body.number} and now")
-        record_lost_void(engine, body.number, at)
+        record_lost_void(engine, body.number, at, clock() if body.reopen_credits else None)
         return read(body.number)
 
     @routes.get("/invoice-hold")

@@ -1,27 +1,34 @@
 """Invoices and voids that a restored database has lost, as a person enters them from the customer's copy.
 
 Billing then knows what each term was charged, and settles price changes against that. What such an invoice
-deducted has come back from Kafka. Nothing is issued, emailed or published here, and there is no PDF.
+deducted has come back from Kafka, or follows from its total. Nothing is issued or emailed here, and there is
+no PDF.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import date
 from itertools import takewhile
 
 from msgspec import Struct, structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
-from services.billing.credits.ledger import read_entries
+from services.billing.credits.balances import RESTORED, compute_balances
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries, reverse_write_offs
+from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.draft import InvoiceLine
+from services.billing.invoices.issue import reopen_restored_credits
 from services.billing.invoices.store import lock_invoices, read_invoice
-from services.billing.restore.invoices import note_void, skip_invoice_numbers
+from services.billing.restore.invoices import finish_voids, note_void, skip_invoice_numbers
+from services.billing.restore.lost_totals import draft_lost_invoice, list_booked_lines, sum_charges
+from services.billing.settings import BillingSettings
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import credit_notes, invoice_lines, invoices, voids
 from shared.calendar import day_start
-from shared.database import lock_name, write_transaction
+from shared.database import Clock, lock_name, wall_clock, write_transaction
 from shared.errors import Conflict, InvalidRequest
 from shared.money import Amount, format_amount
 from shared.time import Instant
@@ -39,11 +46,21 @@ class LostInvoice(Struct, frozen=True):
     fee: Amount | None
     price_settlements: Mapping[date, Amount]
     total: Amount
+    accept_total: bool = False
+    """Whether to record it even if no credits explain its total."""
 
 
-def record_lost_invoice(engine: Engine, lost: LostInvoice, zone: str) -> bool:
-    """Stores an invoice under its number. Returns False where it is there already. Raises NotFound, Conflict
-    where another document has the number or the term, and InvalidRequest."""
+def record_lost_invoice(
+    engine: Engine,
+    lost: LostInvoice,
+    zone: str,
+    rules: InvoicingRules | None = None,
+    clock: Clock = wall_clock,
+) -> bool:
+    """Stores an invoice under its number, and settles the credits that it deducted. Returns False where it is
+    there already. Without `rules`, those of the settings apply. Raises NotFound, Conflict where another
+    document has the number or the term, and InvalidRequest, also for a total that billing cannot explain."""
+    rules = rules or BillingSettings().in_zone(zone).rules
     with write_transaction(engine) as connection:
         lock_name(connection, lost.subscription)
         lock_invoices(connection)
@@ -51,6 +68,7 @@ def record_lost_invoice(engine: Engine, lost: LostInvoice, zone: str) -> bool:
         if _is_recorded(connection, lost):
             return False
         term = _check_term(connection, subscription, lost)
+        lines = _find_lines(connection, subscription, lost, term, rules)
         skip_invoice_numbers(connection, lost.number)
         c, started = invoices.c, subscription.started
         editions = select(func.max(c.edition)).where(
@@ -73,27 +91,32 @@ def record_lost_invoice(engine: Engine, lost: LostInvoice, zone: str) -> bool:
                 held=0,
             )
         )
-        for place, line in enumerate([*_charged_lines(lost), *_credit_lines(connection, lost)], start=1):
+        for place, line in enumerate(lines, start=1):
             connection.execute(
                 insert(invoice_lines).values(number=lost.number, line=place, **structs.asdict(line))
             )
+        _settle_credits(connection, lost, lines, clock())
         return True
 
 
-def record_lost_void(engine: Engine, number: str, at: Instant) -> None:
-    """Notes that an invoice was voided at `at`, unless it is void. Raises NotFound, and InvalidRequest where
-    Kafka shows that it was not."""
+def record_lost_void(engine: Engine, number: str, at: Instant, reopen_at: Instant | None = None) -> None:
+    """Notes that an invoice was voided at `at`, unless it is void. Credits that it still uses are opened
+    again at `reopen_at`; without that, they raise InvalidRequest. Also raises NotFound."""
     with write_transaction(engine) as connection:
         lock_name(connection, read_invoice(connection, number).subscription)
         invoice = read_invoice(connection, number)
         entries = read_entries(connection, invoice.subscription)
         used = [one for one in entries if number in (one.invoice, one.document)]
         for credit in dict.fromkeys(one.credit for one in used):
-            if sum(one.amount for one in used if one.credit == credit):
+            if reopen_at is None and sum(one.amount for one in used if one.credit == credit) != 0:
                 raise InvalidRequest(
-                    f"{number} still uses {credit}, so Kafka has no void for it; use `garant invoice void`"
+                    f"{number} still uses {credit}, so Kafka has no void for it; use `garant invoice void`. "
+                    "If it was voided after Kafka's archive was written, set reopen_credits"
                 )
         note_void(connection, number, at)
+        if reopen_at is not None:
+            finish_voids(connection, invoice.subscription, reopen_at)
+            reopen_restored_credits(connection, invoice.subscription, number, reopen_at)
 
 
 def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
@@ -102,9 +125,8 @@ def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
             continue
         if table is invoices:
             known = read_invoice(connection, lost.number)
-            charged = [one for one in known.lines if one.credit is None]
-            found = known.subscription, known.term_start, known.total, charged
-            if found == (lost.subscription, lost.term_start, lost.total, _charged_lines(lost)):
+            found = known.subscription, known.term_start, known.total, sum_charges(known.lines)
+            if found == (lost.subscription, lost.term_start, lost.total, sum_charges(_charged_lines(lost))):
                 return True
         raise Conflict(f"document {lost.number} already exists with different values; check the number")
     return False
@@ -149,12 +171,40 @@ def _charged_lines(lost: LostInvoice) -> list[InvoiceLine]:
     ]
 
 
-def _credit_lines(connection: Connection, lost: LostInvoice) -> list[InvoiceLine]:
-    """What the restore has booked under the invoice's number. A credit's second entry is the void."""
-    lines: dict[str, InvoiceLine] = {}
-    for one in read_entries(connection, lost.subscription):
-        if one.document == lost.number and one.credit not in lines:
-            lines[one.credit] = InvoiceLine(
-                "deduction" if one.amount < 0 else "taken-back", one.amount, one.credit, one.cause, one.period
+def _find_lines(
+    connection: Connection, subscription: Subscription, lost: LostInvoice, term: Term, rules: InvoicingRules
+) -> Sequence[InvoiceLine]:
+    """The lines that lead to the invoice's total. Raises InvalidRequest where none do, unless the total is
+    accepted."""
+    charged = _charged_lines(lost)
+    drafts = list(draft_lost_invoice(connection, subscription, lost.number, term, charged, rules))
+    for draft in drafts:
+        if (draft.total, sum_charges(draft.lines)) == (lost.total, sum_charges(charged)):
+            return draft.lines
+    if lost.accept_total:
+        return [*charged, *list_booked_lines(read_entries(connection, subscription.id), lost.number)]
+    draft = drafts[:2][-1]  # with the credits that are open now, if there are any
+    parts = [f"{one.credit or one.kind} {format_amount(one.amount)}" for one in draft.lines]
+    parts += (f"VAT {format_amount(one.vat)}" for one in draft.vat)
+    raise InvalidRequest(
+        f"Garant would have invoiced {draft.currency} {format_amount(draft.total)} ({', '.join(parts)}), not "
+        f"{format_amount(lost.total)}. First enter earlier invoices, and repeat lost changes of prices or "
+        "addresses, releases and claims; or set accept_total, and settle its credits by hand"
+    )
+
+
+def _settle_credits(
+    connection: Connection, lost: LostInvoice, lines: Sequence[InvoiceLine], now: Instant
+) -> None:
+    """Books the deductions that Kafka has not brought back, in the same form as those that it has."""
+    entries, number = read_entries(connection, lost.subscription), lost.number
+    booked = {one.credit for one in list_booked_lines(entries, number)}
+    balances = {one.credit: one for one in compute_balances(entries)}
+    for place, line in enumerate(lines, start=1):
+        if line.credit is not None and line.credit not in booked:
+            note = f"on invoice {number}, which the database has lost"
+            entry = {"settlement_key": f"{RESTORED}line/{number}/{place}", "note": note, "document": number}
+            record_use(
+                connection, now, number, balances[line.credit], line.amount, kind="settlement", **entry
             )
-    return list(lines.values())
+    reverse_write_offs(connection, lost.subscription, now)

@@ -78,7 +78,12 @@ def enter_sent_invoice(request: StaffRequest) -> Response:
                 sums[None if line.kind == "fee" else line.period] += parse_amount(line.amount)
         charges = {period: format_amount(Amount(amount)) for period, amount in sums.items()}
         body |= {"fee": charges.pop(None, None), "price_settlements": charges}
+        asked = f"{form.line('number')}: {body['total']}"
+        body["accept_total"] = form.values.get("total_confirmed") == asked or None
         with form.sending():
             request.billing.call(invoices.ENTER_LOST_INVOICE, body=body)
             return request.redirect("/today/invoicing", request.locale.text("hold_entered"))
+        if "accept_total" in form.errors.get("", ""):
+            form.errors[""] = form.errors[""].partition(". First ")[0]  # the advice follows in translation
+            form.ask("total", asked, "hold_unexplained")
     return show_hold(request)

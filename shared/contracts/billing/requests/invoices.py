@@ -75,19 +75,20 @@ class WaiveRise(RequestBody):
 
 
 class EnterLostInvoice(RequestBody):
-    """An invoice as the customer has it. What it deducted of credits is left out: billing knows that."""
+    """An invoice as the customer has it. What it deducted of credits is left out: billing works that out."""
 
     number: Number
     subscription: AnyId
     issued_on: Day
     term_start: Day = Field(description="On a final invoice: the date on which the subscription ended")
-    fee: Money | None = Field(description="Without VAT; null on a final invoice")
+    fee: Money | None = Field(default=None, description="Without VAT; null on a final invoice")
     price_settlements: dict[Day, SignedMoney] = Field(
         default={},
         max_length=1_000,
         description="Without VAT, by the first date of the term in which the price changed",
     )
     total: Money
+    accept_total: bool = Field(default=False, description="Record it even if no credits explain the total")
 
 
 class EnterLostVoid(RequestBody):
@@ -95,6 +96,7 @@ class EnterLostVoid(RequestBody):
 
     number: Number
     voided_at: AwareDatetime
+    reopen_credits: bool = Field(default=False, description="Open its credits, if Kafka lost the void too")
 
 
 class ResumeInvoicing(RequestBody):

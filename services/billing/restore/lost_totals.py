@@ -1,0 +1,97 @@
+"""Works out the lines of a lost invoice from its charges and its total.
+
+Kafka may have lost the invoice's deductions, too. They can be found again, because an invoice deducts the
+credits that are open at its time, in a fixed order.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+
+from msgspec import structs
+from sqlalchemy import Connection
+
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.ledger import read_entries
+from services.billing.customers.parties import InvoicingRules, rates_for
+from services.billing.customers.store import Parties, find_parties
+from services.billing.customers.vat import VatRate
+from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, PriceChange
+from services.billing.invoices.invoiced_terms import read_charged_rates
+from services.billing.invoices.preview import deductible_credits, draft_for_parties
+from services.billing.invoices.price_settlement import read_price_changes
+from services.billing.subscriptions.state import Subscription, Term
+from shared.money import Amount
+
+
+def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:
+    """The fee under None, and each price settlement under its period, summed over the rates of VAT."""
+    sums = Counter[str | None]()
+    for line in lines:
+        if line.kind in ("fee", "price-settlement"):
+            sums[None if line.kind == "fee" else line.period] += line.amount
+    return dict(sums)
+
+
+def list_booked_lines(entries: Iterable[LedgerEntry], number: str) -> list[InvoiceLine]:
+    """The credits that the ledger has under the number of a lost invoice. A credit's second entry is the
+    void."""
+    lines: dict[str, InvoiceLine] = {}
+    for one in entries:
+        if one.document == number and one.credit not in lines:
+            lines[one.credit] = InvoiceLine(
+                "deduction" if one.amount < 0 else "taken-back", one.amount, one.credit, one.cause, one.period
+            )
+    return list(lines.values())
+
+
+def draft_lost_invoice(
+    connection: Connection,
+    subscription: Subscription,
+    number: str,
+    term: Term,
+    charged: Sequence[InvoiceLine],
+    rules: InvoicingRules,
+) -> Iterator[InvoiceDraft]:
+    """Yields what the invoice `number` with the `charged` lines can have been: first with only the credits
+    that are booked under its number, then with those that are open now, and then with those that were open
+    before each revision of a credit, back in time."""
+    entries, charges = read_entries(connection, subscription.id), sum_charges(charged)
+    parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
+    rates: Sequence[VatRate] = ()
+    known = {}
+    if isinstance(parties, Parties):
+        rates = read_charged_rates(
+            connection, subscription, rates_for(parties.seller, parties.customer), term
+        )
+        known = {one.term_start: one for one in read_price_changes(connection, subscription, entries)}
+    fee, changes = Amount(charges.pop(None, 0)), []
+    for period, amount in charges.items():
+        start = date.fromisoformat(str(period))
+        change = known.get(start) or PriceChange(start, Amount(0), start, start)
+        changes.append(structs.replace(change, amount=Amount(amount)))
+
+    def draft(credits: Sequence[CreditBalance]) -> InvoiceDraft:
+        return draft_for_parties(subscription, term, fee, parties, rules, credits, changes, rates)
+
+    booked = {one.credit: one.amount for one in list_booked_lines(entries, number)}
+    yield draft(
+        [
+            structs.replace(one, granted=Amount(-booked[one.credit]), needs_claim=False)
+            for one in compute_balances(entry for entry in entries if entry.kind == "credit")
+            if one.credit in booked
+        ]
+    )
+    entries = [one for one in entries if one.document != number]
+    for last in reversed([one.sequence for one in entries if one.kind == "credit"]):
+        granted = {one.credit for one in entries if one.kind == "credit" and one.sequence <= last}
+        then = (
+            one
+            for one in entries
+            if (one.sequence <= last if one.kind == "credit" else one.credit in granted)
+        )
+        found = draft(deductible_credits(compute_balances(then), subscription))
+        if booked.items() <= {one.credit: one.amount for one in found.lines}.items():
+            yield found

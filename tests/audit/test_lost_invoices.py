@@ -1,0 +1,22 @@
+"""`garant verify` names an invoice that was recorded after a restore without its deduction."""
+
+from datetime import date
+
+from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice
+from shared.money import Amount
+from tests.audit.test_checkpoints import garant
+from tests.billing.helper import RULES, Billing
+from tests.databases import SetClock
+
+
+def test_verify_names_the_invoice_and_says_where_to_look(topics, billing):
+    Billing(billing, SetClock()).start()
+    dates = date(2026, 1, 15), date(2025, 1, 1)
+    lost = LostInvoice("2026-000001", "S-1", *dates, Amount(1200_00), {}, Amount(850_00), accept_total=True)
+    record_lost_invoice(billing, lost, RULES.zone)
+    status, text = garant("verify")
+    assert (status, "restore.md" in text) == (1, True)
+    assert (
+        "unexplained-invoice:2026-000001 invoice 2026-000001 of S-1 total is 850.00, by the ledger 1200.00"
+        in text
+    )
