@@ -56,6 +56,7 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
     _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
     _revisions(console, found)
+    _changed_since(console, found)
     _proof(console, found)
 
 
@@ -75,7 +76,7 @@ def _ticket(console: Console, found: Explanation, ticket: TicketLateness) -> Non
     if ticket.repeated:
         rows.append(("repeated misses", ", ".join(ticket.repeated)))
     if not ticket.endings:
-        rows.append(("", "No response had been recorded at the credit's last revision."))
+        rows.append(("", "No response has been recorded."))
     if not ticket.is_missed:
         rows.append(("", "It was answered or withdrawn in time, which was recorded later."))
     _grid(console, rows)
@@ -139,7 +140,7 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
         yield "", f"{format_duration(found.counted_ms)} of it counted here"
     yield "uptime", f"{figures.uptime_percent or '-'} %: the promise was {result[figures.met]}"
     if figures.may_terminate:
-        yield "", "At the last revision, this period gave the customer the right to terminate."
+        yield "", "This period gives the customer the right to terminate."
 
 
 def _forgiven(found: Explanation) -> Iterator[tuple[str, str]]:
@@ -295,6 +296,23 @@ def _revisions(console: Console, found: Explanation) -> None:
         amounts = (format_amount(one.amount), format_amount(one.total))
         table.add_row(str(one.revision), recorded, Text(one.cause), *amounts)
     _show(console, table)
+
+
+def _changed_since(console: Console, found: Explanation) -> None:
+    if not (granted := found.as_granted):
+        return
+    _heading(console, f"Changed since revision {found.credit.revision}, for the same amount")
+    rows = []
+    if "uptime_percent" in granted and found.figures:
+        rows.append(("uptime", f"{granted['uptime_percent']} % then, {found.figures.uptime_percent} % now"))
+    if "down_ms" in granted:
+        rows.append(
+            ("down", f"{format_duration(granted['down_ms'])} then, {format_duration(found.down_ms)} now")
+        )
+    _grid(console, rows or [("details of the calculation", "--json has the earlier ones in as_granted")])
+    _lines(
+        console, ["The figures above are the present ones. The proof is of the revision as it was granted."]
+    )
 
 
 def _proof(console: Console, found: Explanation) -> None:

@@ -16,6 +16,7 @@ from cli.main import app
 from services.sla.audit.credit_proof import explain_from_checkpoints
 from services.sla.audit.credit_revisions import replay_records
 from services.sla.audit.explanation import explain_credit
+from services.sla.audit.present_explanation import explain_present
 from services.sla.audit.quick_explanation import explain_progressively
 from services.sla.checkpoints import keeper, segments, store, writer
 from services.sla.checkpoints.contents import credit_state, name_values, pack_index, pack_interval
@@ -161,7 +162,7 @@ def test_every_credit_is_explained_from_checkpoints_as_by_the_full_replay(topics
     assert len(credits(RECORDS)) >= 5
     for name, revisions in credits(RECORDS).items():
         quick = explain_from_checkpoints(topics, name)
-        full = explain_credit(revisions, replay_records(RECORDS, revisions))
+        full = explain_present(topics, revisions, replay_records(RECORDS, revisions))
         assert quick.replay_agrees
         assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
     assert wrong_checkpoints() == []

@@ -135,6 +135,21 @@ def test_today_leads_from_a_credit_for_a_mistyped_target_to_its_correction(page,
     eventually(lambda: [one["granted"] for one in BILLING.get("/credits", account=account)] == ["0.00"])
 
 
+def test_a_shorter_outage_with_the_same_credit_is_shown_with_both_lengths(
+    page: Page, grant_credit: GrantCredit, installation: dict[str, str], tmp_path: Path
+) -> None:
+    credit = grant_credit()
+    end = parse_instant(credit["period"]) + 30 * HOUR
+    shorter = corrected(end - 4 * HOUR, end, "up", at=end, target=credit["account"])
+    (tmp_path / "correction.jsonl").write_bytes(encode(shorter))
+    garant_in(installation)("publish", str(tmp_path / "correction.jsonl"))
+    eventually(lambda: "Changed since" in garant_in(installation)("explain", credit["credit"]))
+    open_credit(page, credit)
+    expect(page.get_by_text("1 day 2 h", exact=True)).to_be_visible()
+    expect(page.get_by_text("Downtime was 1 day 6 h then.")).to_be_visible()
+    expect(page.get_by_text(VERIFIED)).to_be_visible()
+
+
 def test_staff_download_the_evidence_and_see_which_time_was_corrected(
     page: Page, grant_credit: GrantCredit, installation: dict[str, str], tmp_path: Path
 ) -> None:

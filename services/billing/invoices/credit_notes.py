@@ -17,7 +17,7 @@ from sqlalchemy import Connection, Engine, Row, insert, select
 from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.search import read_last_revisions
+from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.seller.store import has_seller, with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties, read_customer
@@ -126,7 +126,7 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
             with_vat_number(connection, parties.seller, draft),
             parties.customer,
             choose_language(parties.customer, subscription.started.language),
-            read_last_revisions(connection, [one.credit for one in credits]),
+            read_quoted_credits(connection, [one.credit for one in credits], rules.zone),
             rules.zone,
         )
         _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)

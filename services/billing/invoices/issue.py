@@ -17,7 +17,7 @@ from sqlalchemy import Connection, Engine, func, insert, select
 from services.billing.credits.balances import RESTORED, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
-from services.billing.credits.search import read_last_revisions
+from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -45,7 +45,7 @@ from services.billing.invoices.store import (
 )
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
-from services.billing.tables import invoice_lines, invoices, ledger_entries, values_of, voids
+from services.billing.tables import invoice_lines, invoices, values_of, voids
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
@@ -201,7 +201,9 @@ def issue_for_parties(
     language, document, due_on = started.language, None, None
     if parties is not None:
         language = choose_language(parties.customer, started.language)
-        credits = read_last_revisions(connection, [one.credit for one in draft.lines if one.credit])
+        credits = read_quoted_credits(
+            connection, [one.credit for one in draft.lines if one.credit], rules.zone
+        )
         seller, replaces = (
             with_vat_number(connection, parties.seller, draft),
             replaced.number if replaced else None,
@@ -303,11 +305,8 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
 
 
 def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Undoes what the invoice `number` used of credits, where a restore has booked that."""
-    c = ledger_entries.c
-    restored = c.subscription == subscription, c.document == number, c.settlement_key.startswith(RESTORED)
-    sequences = set(connection.scalars(select(c.sequence).where(*restored)))
-    entries = [one for one in read_entries(connection, subscription) if one.sequence in sequences]
+    """Undoes what the invoice `number` used of credits, where a restore or a person has booked that."""
+    entries = [one for one in read_entries(connection, subscription) if one.document == number]
     for credit, entry in {one.credit: one for one in entries}.items():
         if used := sum(one.amount for one in entries if one.credit == credit):
             undone = {

@@ -28,6 +28,7 @@ from sqlalchemy import (
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.credits.search import read_credit, read_last_revisions
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.documents.document import describe_credit, invoice_locale
@@ -370,19 +371,24 @@ def _credit_line(
     with read_transaction(engine) as connection:
         subscription = find_subscription(connection, transfer.subscription)
         credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
+        quoted = read_quoted_credits(connection, [transfer.credit], zone)[transfer.credit]
         is_swiss = BRANDS.read(connection).country in ("", *SWISS)
     language = "en" if subscription is None else subscription.started.language
     locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"), is_swiss)
     cause, period = credit["cause"], credit["period"]
     invoice_line = InvoiceLine("deduction", Amount(-transfer.amount), transfer.credit, cause, period)
-    text, detail = describe_credit(invoice_line, credit, locale, transfer.currency, zone)
+    described = (
+        describe_credit(invoice_line, one, locale, transfer.currency, zone) for one in (quoted, credit)
+    )
+    text, granted_text = (f"{name} ({detail})" if detail else name for name, detail in described)
     service_date = credit_day(period, zone) or local_date(now, zone)
     line = CreditLine(
         reference=transfer.reference,
         account=transfer.account,
         subscription=transfer.subscription,
         credit=transfer.credit,
-        text=f"{text} ({detail})" if detail else text,
+        text=text,
+        granted_text=granted_text,
         amount=transfer.amount,
         currency=transfer.currency,
         service_date=service_date,

@@ -1,12 +1,13 @@
 """Explains credits while people wait: what happened, and the proof by a replay.
 
 Both are computed in processes of their own, because they would hold up the other pages. An explanation is
-kept until its credit has a new revision: until then nothing can change it.
+kept only briefly: a correction can change its figures without causing a new revision.
 """
 
 from __future__ import annotations
 
 from functools import partial
+from time import monotonic
 
 from services.sla.audit.quick_explanation import ExplainedCredit, explain_progressively
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
@@ -14,6 +15,7 @@ from shared.settings import KafkaSettings
 
 _KEPT_MOST = 500
 _AT_A_TIME = 2
+_FRESH_S = 15.0
 
 
 class ExplanationTask(BackgroundTask):
@@ -23,6 +25,7 @@ class ExplanationTask(BackgroundTask):
         super().__init__()
         self.found: ExplainedCredit | None = None
         self.step = 0
+        self.found_at = 0.0
 
 
 class CreditExplanations:
@@ -35,12 +38,14 @@ class CreditExplanations:
     def explain(
         self, credit: str, revision: int, after: int = 0, wait_s: float = 0, account: str | None = None
     ) -> ExplanationTask:
-        """Explains `revision` of a credit in the background, unless that has been done. Waits until more than
-        the step `after` is there."""
+        """Explains `revision` of a credit in the background, unless that has just been done. Waits until more
+        than the step `after` is there."""
+        known = self._tasks.find(key := (account, credit, revision))
         return self._tasks.request(
-            (account, credit, revision),
+            key,
             ExplanationTask,
             partial(self._explain, credit, account),
+            again=known is not None and monotonic() - known.found_at > _FRESH_S,
             wait_s=wait_s,
             is_enough=lambda task: task.step > after,
         )
@@ -48,6 +53,6 @@ class CreditExplanations:
     def _explain(self, credit: str, account: str | None, task: ExplanationTask) -> None:
         for found in explain_progressively(self._kafka, credit, account):
             with self._tasks.changed:
-                task.found = found
+                task.found, task.found_at = found, monotonic()
                 task.step += 1
                 self._tasks.changed.notify_all()

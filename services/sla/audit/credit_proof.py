@@ -7,8 +7,9 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from services.sla.audit.credit_revisions import UnknownCredit, find_revisions, replay_records
-from services.sla.audit.explanation import Explanation, explain_credit
+from services.sla.audit.explanation import Explanation
 from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.present_explanation import explain_present
 from services.sla.audit.ungranted_credit import find_ungranted
 from services.sla.checkpoints import store
 from services.sla.checkpoints.check import CheckedCheckpoints, check_checkpoints
@@ -43,14 +44,15 @@ def prove_credit(
     with check_checkpoints(settings, history) as check:
         records = KafkaJournal(settings).read_partition(last.partition)
         replay = replay_records(records, revisions, history, check.applied)
-    return replace(explain_credit(revisions, replay), replay_notes=(*notes, *_describe(check.result)))
+    found = explain_present(settings, revisions, replay)
+    return replace(found, replay_notes=(*notes, *found.replay_notes, *_describe(check.result)))
 
 
 def explain_from_checkpoints(settings: KafkaSettings, credit: str, account: str | None = None) -> Explanation:
     """Explains a credit that a replay from checkpoints agrees with. Raises CheckpointUnusable for any other,
     and like `read_topic`."""
     try:
-        return explain_credit(*replay_from_checkpoints(settings, credit, account))
+        return explain_present(settings, *replay_from_checkpoints(settings, credit, account))
     except PermissionMissing as error:
         raise CheckpointUnusable("this Kafka user may not read all that checkpoints need") from error
 

@@ -7,7 +7,7 @@ there is no second implementation of the rules here.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Literal
+from typing import Any, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -43,6 +43,7 @@ from shared.calendar import day_start, local_date
 from shared.contracts.status.late_facts import LateFact
 from shared.errors import OperatorError
 from shared.events import Credit
+from shared.events.codec import encode
 from shared.terms.credit_periods import period_dates
 from shared.terms.model import Terms
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
@@ -140,6 +141,8 @@ class Explanation(Struct, frozen=True):
     """The time in standing maintenance windows."""
     over_limit_ms: int = 0
     """The downtime in maintenance that counts because the limit was used up."""
+    as_granted: dict[str, Any] = {}
+    """The values in the last revision's calculation that history has changed since, for the same amount."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -224,6 +227,11 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         standing_ms=total_ms(standing_time(start, end, view.zone, view.terms_of)),
         over_limit_ms=_downtime(availability_between(view, start, end))
         - _downtime(availability_without_limit(view, start, end)),
+        as_granted={
+            name: value
+            for name, value in revisions[-1].credit.calculation.items()
+            if encode(credit.calculation.get(name)) != encode(value)
+        },
     )
 
 

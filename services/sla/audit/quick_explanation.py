@@ -24,6 +24,7 @@ from services.sla.audit.credit_revisions import (
 from services.sla.audit.explanation import Explanation, explain_credit
 from services.sla.audit.journal import KafkaJournal
 from services.sla.audit.location_results import LocationResults, find_location_results
+from services.sla.audit.present_explanation import explain_present
 from services.sla.audit.probe_evidence import ConfirmedChange, find_evidence
 from services.sla.audit.worker_processes import run_tasks
 from services.sla.checkpoints.store import CheckpointUnusable
@@ -135,7 +136,7 @@ def explain_from_snapshot(
     missing."""
     with open_reader(settings) as reader:
         revisions = find_revisions(settings, credit, reader, account)
-        explanation = explain_credit(revisions, _restore_credit(settings, revisions, reader))
+        explanation = explain_present(settings, revisions, _restore_credit(settings, revisions, reader))
         yield ExplainedCredit(explanation, [], None)
         yield _add_results(settings, explanation, reader)
 

@@ -9,6 +9,7 @@ That does not show that the state in the checkpoint is right: `check.py` does, i
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -97,6 +98,22 @@ def replay_from_checkpoints(
             raise problems.get(partition, none_yet)
         reader.check_catalog(partition, catalogs[partition])
         return revisions, _replay_revisions(reader, partition, catalogs[partition], revisions)
+
+
+def load_latest_state(
+    settings: KafkaSettings, credit: events.Credit
+) -> tuple[History, dict[str, list[JournalledEvent]]]:
+    """Returns the latest state that is kept with the checkpoints of a credit's partition, and the events of
+    the subscription's targets up to it. Raises CheckpointUnusable, and like `read_topic`."""
+    with open_range_reader(settings) as connection, decoding():
+        reader, partition = CheckpointReader(connection), credit.journal.partition
+        if (found := reader.find_catalog(partition)) is None:
+            raise CheckpointUnusable("the checkpoints are gone")
+        reader.check_catalog(partition, catalog := found[1])
+        history = _history.decode(zlib.decompress(reader.load(partition, catalog.history, bytes)))
+        own = history.subscriptions.get(credit.subscription)
+        until = replace(credit.journal, offset=history.position)
+        return history, _load_target_events(reader, catalog, until, all_targets(own) if own else set())
 
 
 def _read_credit(reader: CheckpointReader, catalogs: dict[int, Catalog], name: str) -> Iterator[Record]:

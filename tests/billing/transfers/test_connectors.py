@@ -32,6 +32,7 @@ from shared.database import write_transaction
 from shared.money import parse_amount
 from shared.time import HOUR, Instant
 from shared.web.webhook_signature import signed_headers
+from tests.billing.credits.test_quoted_figures import restate
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import CREDIT, ON_BOTH, Billing, credit
 from tests.waiting import eventually
@@ -381,6 +382,19 @@ async def test_a_lost_request_for_a_credit_note_is_repeated(
     for _ in range(2):
         assert await webhook.transfer(ACCEPTED) is None
     assert [json.loads(call.body)["type"] for call in webhook.received] == ["credit.issue-note"] * 2
+
+
+async def test_a_call_that_is_repeated_after_a_correction_has_the_present_uptime_and_the_same_id(
+    billing: Billing, webhook: WebhookInvoices
+) -> None:
+    billing.start()
+    billing.book(credit("5.00", uptime_percent="99.213", target_percent="99.5"))
+    assert await webhook.transfer(UNAVAILABLE)
+    restate(billing, "2025-11", uptime_percent="98.765")
+    assert await webhook.transfer(ACCEPTED) is None
+    lost, repeated = webhook.received
+    assert (b"213" in lost.body, b"765" in repeated.body) == (True, True)
+    assert lost.headers["webhook-id"] == repeated.headers["webhook-id"]
 
 
 async def test_a_restored_database_repeats_calls_to_a_webhook_with_their_ids(

@@ -139,8 +139,8 @@ def write_invoice(
     zone: str,
     replaces: str | None = None,
 ) -> InvoiceDocument:
-    """The invoice for a draft. `credits` has the last revision of each credit on it, by id, as the SLA
-    service published it. Raises ValueError where the seller has no account for the currency."""
+    """The invoice for a draft. `credits` has the last revision of each credit on it, by id, from
+    `read_quoted_credits`. Raises ValueError where the seller has no account for the currency."""
     locale = invoice_locale(language, seller.has_swiss_vat)
     payment_account = seller.account_for(draft.currency)
     lines = describe_lines(draft, locale, credits, zone)
@@ -323,6 +323,8 @@ def describe_credit(
     elif rate := _describe_rate(calculation, period, locale):
         details.append(rate)
     detail = locale.text("colon").join(details)
+    if as_of := credit.get("as_of"):
+        detail = locale.text("as_of", detail=detail, day=locale.day(as_of))
     total = credit.get("total")
     if total is not None and total != format_amount(-line.amount):
         part = locale.text("part", amount=locale.money(total, currency))

@@ -44,6 +44,8 @@ class CreditLine(Struct, frozen=True):
     revision: int = 1
     waiting_since: Instant | None = None
     price: Amount | None = None
+    granted_text: str = ""
+    """`text` with the figures of the last revision, which no later correction changes."""
 
 
 class PlacedCredit(Struct, frozen=True):

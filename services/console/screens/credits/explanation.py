@@ -211,6 +211,8 @@ def add_explanation(
         "found": found,
         "promise": found and _quote_promise(request, found),
         "elsewhere_ms": found and found.credit.calculation.get("in_longer_cuts_ms"),
+        "granted_uptime": found and found.as_granted.get("uptime_percent"),
+        "granted_down_ms": found and found.as_granted.get("down_ms"),
         "over_limit": OVER_LIMIT,
         "evidence": task.found.evidence if task.found else [],
         "timeline": task.found and draw_timeline(request, task.found),

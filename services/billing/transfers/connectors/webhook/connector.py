@@ -76,7 +76,9 @@ class WebhookConnector:
             "service_date": credit.service_date.isoformat(),
         }
         body = json.dumps({"type": kind, "data": data}).encode()
-        id = sha256(b"%d %b" % (credit.revision, body)).hexdigest()[:40]
+        # A repeated call keeps its id, even if a correction has changed the text meanwhile.
+        granted = json.dumps({"type": kind, "data": data | {"text": credit.granted_text or credit.text}})
+        id = sha256(b"%d %b" % (credit.revision, granted.encode())).hexdigest()[:40]
         headers = signed_headers(self._secret, f"msg_{id}", int(time.time()), body)
         try:
             response = requests.post(
