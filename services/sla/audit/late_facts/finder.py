@@ -86,7 +86,7 @@ class _Finder:
         self._tickets = [
             one
             for facts in tickets
-            if (one := TicketFacts(shared, facts, own, self._contract)).candidates
+            if (one := TicketFacts(shared, subscription, facts, own, self._contract)).candidates
             if (true := shared.history.tickets.get(one.opened.ticket))
             and true.account == subscription.account
         ]
@@ -109,7 +109,7 @@ class _Finder:
         of_targets = [
             one for name in sorted(times) for one in cut_to_times(shared.candidates_of(name), times[name])
         ]
-        tickets = {one.opened.ticket: one for one in self._tickets if one.can_change(true)}
+        tickets = {one.opened.ticket: one for one in self._tickets if one.can_change_months()}
         of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
         of_quota = [one for one in of_account if one.kind != "start"]

@@ -14,7 +14,7 @@ from services.sla.audit.late_facts.outcomes import Outcome, ticket_outcome
 from services.sla.audit.late_facts.rebuild import Withheld, rebuild_subscription
 from services.sla.audit.late_facts.rule import Step, find_candidates, find_details, offsets_of
 from services.sla.audit.late_facts.shared_facts import SharedFacts
-from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketHistory, is_higher
+from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketHistory, WorkEntry, is_higher
 from services.sla.projections.history import History, InvalidEvent
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import LateTicket, SubscriptionHistory, start_subscription
@@ -33,17 +33,31 @@ class ReplayedTicket(NamedTuple):
 
 
 class TicketFacts:
-    """The `facts` of a ticket, which begin with its opening, under the subscription with the facts `own`.
+    """The `facts` of a ticket, from its opening on, under the subscription `true` with the facts `own`.
 
     `contract` has the candidates of the subscription and of the terms. They are the ticket's, too, if it was
     received before they would apply if they were withheld.
     """
 
-    def __init__(self, shared: SharedFacts, facts: list[Fact], own: list[Fact], contract: Step) -> None:
-        self._shared, self._facts, self._own = shared, facts, own
+    def __init__(
+        self,
+        shared: SharedFacts,
+        true: SubscriptionHistory,
+        facts: list[Fact],
+        own: list[Fact],
+        contract: Step,
+    ) -> None:
+        self._shared, self._true, self._facts, self._own = shared, true, facts, own
         self._replayed: dict[frozenset[int], ReplayedTicket] = {}
         self.opened = opened = cast(events.TicketOpened, facts[0].event)
-        self.candidates = find_candidates(facts, shared.zone) + [
+        # Work is often logged a day later, which matters only across the end of a year or of the service.
+        self.candidates = [
+            one
+            for one in find_candidates(facts, shared.zone)
+            if one.detail != "work"
+            or self._count_work(one.stated_at) != self._count_work(one.fact.recorded_at)
+        ]
+        self.candidates += [
             one
             for one in contract
             if one.kind != "start" and one.fact.offset < facts[0].offset
@@ -67,14 +81,15 @@ class TicketFacts:
             self._replayed[withheld] = ReplayedTicket(ticket, ticket_outcome(ticket, emitted), late)
         return self._replayed[withheld]
 
-    def can_change(self, subscription: SubscriptionHistory) -> bool:
-        """Whether its candidates can change a credit or a quota of the subscription."""
-        offsets, seen = sorted(offsets_of(self.candidates)), set()
-        for index in range(len(offsets) + 1):
-            ticket, _, late = self.replay(frozenset(offsets[index:]))
-            work = (count_work(subscription, one, self._shared.history.terms) for one in ticket.work.values())
-            seen.add((late, ticket.covered, *work))
-        return len(seen) > 1
+    def can_change_months(self) -> bool:
+        """Whether its candidates can change a credit or a quota."""
+        offsets = sorted(offsets_of(self.candidates))
+        replays = (self.replay(frozenset(offsets[index:])) for index in range(len(offsets) + 1))
+        has_work = any(one.detail == "work" for one in self.candidates)
+        return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
+
+    def _count_work(self, at: int) -> object:
+        return count_work(self._true, WorkEntry(1, at), self._shared.history.terms)
 
 
 def replay_ticket(
