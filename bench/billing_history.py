@@ -98,7 +98,8 @@ def write_originals(file: Path, settings: BillingSettings) -> None:
 
 class _Year:
     def __init__(self, engine: Engine, settings: BillingSettings) -> None:
-        self._engine, self._rules, self._limits = engine, settings.rules, settings.limits
+        self._engine, self._limits = engine, settings.limits
+        self._rules = settings.model_copy(update={"quiet_minutes": 0}).rules  # a month passes in one instant
         self._chance, self._offsets = random.Random(1), count(1)
         self._today = local_date(wall_clock(), settings.zone)
         self._first = add_months(month_of(self._today), -_MONTHS)

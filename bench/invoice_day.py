@@ -183,6 +183,7 @@ def _run_day(settings: KafkaSettings, url: str, home: Path, invoices: int) -> di
         "GARANT_KAFKA_PREFIX": settings.prefix,
         "GARANT_BILLING_DATABASE_URL": url,
         "GARANT_BILLING_SELLER_FILE": str(home / "seller.yaml"),
+        "GARANT_BILLING_QUIET_MINUTES": "0",  # the credits were booked a moment ago
         "GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{support_port}",
         "GARANT_SUPPORT_SMTP_HOST": HOST,
         "GARANT_SUPPORT_SMTP_PORT": str(smtp_port),

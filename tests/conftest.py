@@ -30,6 +30,7 @@ from tests.broker import (
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
 from tests.plugins.shared_servers import shared_server
+from tests.waiting import NO_QUIET_PERIOD
 
 pytest_plugins = [
     f"tests.plugins.{name}"
@@ -49,6 +50,8 @@ settings.load_profile("busy machine")
 _worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw-1").removeprefix("gw"))
 ports.LOWEST = ports.HIGHEST + (_worker + 1) % 9 * 1_500
 ports.HIGHEST = ports.LOWEST + 1_500
+
+os.environ.update(NO_QUIET_PERIOD)
 
 _console = Console(file=sys.__stderr__)
 

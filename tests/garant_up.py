@@ -18,7 +18,7 @@ from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
 from tests.broker import FEW_PARTITIONS
 from tests.faults.garant_processes import process_starter
-from tests.waiting import WITHIN_S, eventually
+from tests.waiting import NO_QUIET_PERIOD, WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 PORTS = (
@@ -36,7 +36,7 @@ def new_environment(home: Path, partitions: Mapping[str, str] = FEW_PARTITIONS) 
     ports = {name: free_port() for name in PORTS}
     while any(one in ports.values() or port_taken(one) for one in (ports["PROBE"] + 1, ports["PROBE"] + 2)):
         ports["PROBE"] = free_port()  # each of three agents has one
-    return {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off", **partitions} | {
+    return {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off", **NO_QUIET_PERIOD, **partitions} | {
         f"GARANT_{name}_PORT": str(port) for name, port in ports.items()
     }
 

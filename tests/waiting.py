@@ -13,6 +13,8 @@ PATIENCE = float(os.environ.get("GARANT_TEST_PATIENCE", "1"))
 """Multiplies all waits and deadlines, for a machine that is very slow or does other work."""
 WITHIN_S = 75.0 * PATIENCE
 """Long enough for a slow machine at its busiest."""
+NO_QUIET_PERIOD = {"GARANT_BILLING_QUIET_MINUTES": "0"}
+"""The setting of all tests that are not about it: billing acts on a change at once."""
 
 
 def eventually(check: Callable[[], Any], within_s: float = WITHIN_S) -> Any:

@@ -308,6 +308,7 @@ def retry_credit_transfers(credit: str | None) -> None:
     """Ask the external billing system about credits again now.
 
     Without CREDIT, about all that have a problem. `garant credit transfers` shows the result within a minute.
+    With CREDIT, it does not wait for the quiet period that follows a change.
     """
     number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit}).transfers
     if credit is not None and not number:

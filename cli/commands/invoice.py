@@ -405,6 +405,8 @@ def print_invoice_or_draft(invoice: DraftResponse, as_json: bool = False) -> Non
 def _waits_for(draft: PendingInvoiceResponse) -> str:
     if draft.blocked_by:
         return draft.blocked_by
+    if draft.quiet_until and not (draft.needs_approval or draft.is_final or draft.waits_for_month):
+        return f"further changes, until {draft.quiet_until}"
     if draft.is_final:
         if draft.needs_approval:
             return "approval: final invoice, voided before (`issue --final`, or `waive`)"

@@ -70,7 +70,7 @@ def build_api(
         final_invoice_routes(engine, rules, clock),
         invoice_email_routes(engine, clock),
         ledger_routes(engine, clock, connector, rules.zone),
-        credit_routes(engine, clock, rules.zone),
+        credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone),
         decline_routes(engine, clock),
         customer_routes(engine, clock),

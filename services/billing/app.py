@@ -214,13 +214,15 @@ async def _issue_invoices(
     beat: Callable[[], None],
 ) -> None:
     await gate.wait(beat)
-    cache = ChangeCache[Backlog]()
+    # A quiet period may have run out while billing was stopped, with the next change waiting on Kafka. So the
+    # first round issues nothing, and leaves the consumer time to book that change.
+    cache, may_issue = ChangeCache[Backlog](), not rules().quiet_minutes
     while True:
         settings = rules.settings()
         await asyncio.to_thread(rules.refresh)
         await asyncio.to_thread(renew_summaries, engine, rules(), clock)
-        issue = partial(issue_and_update_gauges, engine, rules(), clock, settings.issue_invoices, cache=cache)
-        await run_round(issue, beat)
+        issue, may_issue = may_issue and settings.issue_invoices, True
+        await run_round(partial(issue_and_update_gauges, engine, rules(), clock, issue, cache=cache), beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
 
@@ -241,13 +243,15 @@ async def _transfer_credits(
         await asyncio.sleep(every_s)
     async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
         cache = ChangeCache[list[str]]()
+        await asyncio.sleep(every_s if rules().quiet_minutes else 0)  # see `_issue_invoices`
         while True:
             settings = rules.settings()
             await asyncio.to_thread(rules.refresh)
             if rules.credits_only:
                 await run_round(partial(plan_transfers, engine, clock, cache), beat)
             if connector is not None:
-                await run_round(partial(transfer_credits, engine, connector, settings.zone, clock), beat)
+                transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
+                await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)
             beat()
             await asyncio.sleep(settings.issue_every_s)
 

@@ -31,6 +31,8 @@ class BillingSettings(ServiceSettings):
     final_invoice_after_days: int = Field(default=7, ge=0, le=365)
     """How long a final invoice waits, after the end of its subscription or the last change, so that somebody
     can waive it."""
+    quiet_minutes: int = Field(default=15, ge=0, le=12 * 60)
+    """How long invoices, credit notes, transfers and emails wait after a subscription or credit changed."""
     seller_file: Path | None = None
     """The file with the seller's name, address and accounts. It wins over the one in the database."""
     require_seller: bool = False
@@ -80,6 +82,7 @@ class BillingSettings(ServiceSettings):
             final_invoice_after_days=self.final_invoice_after_days,
             requires_seller=self.require_seller,
             is_issuer_fixed="invoiced_by" in self.model_fields_set,
+            quiet_minutes=self.quiet_minutes,
         )
 
     @property

@@ -49,7 +49,7 @@ from shared.topics import (
     SUBSCRIPTION_EVENTS,
     Topic,
 )
-from tests.billing.helper import credit, month_closed, quota_warning, started
+from tests.billing.helper import billing_database, book, credit, month_closed, quota_warning, started
 from tests.billing.restores import Restorable
 from tests.billing.service import Service, make_settings, run_service, wait_for
 from tests.databases import SetClock, empty_url
@@ -194,6 +194,20 @@ async def test_another_system_publishes_subscriptions_and_gets_what_to_deduct(
     assert (approved.revision, approved.total) == (1, 33_27)
     assert (settled.amount, settled.document) == (33_27, "INV-1")
     assert len(list(read_topic(topics, SUBSCRIPTION_EVENTS))) == 4
+
+
+async def test_the_service_hands_over_only_the_credits_whose_quiet_period_is_over(
+    topics: KafkaSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "credits.csv"
+    monkeypatch.setenv("GARANT_BILLING_CSV_FILE", str(file))
+    with billing_database("sqlite", tmp_path) as engine:
+        book(engine, credit("5.00"), wall_clock)
+        book(engine, credit("7.00", subscription="S-2"), SetClock("2026-01-15T12:00:00.000Z"))
+        settings = {"invoiced_by": "csv", "issue_every_s": 0.1, "quiet_minutes": 60}
+        async with run_service(topics, str(engine.url), tmp_path, **settings):
+            await wait_for(lambda: asyncio.to_thread(lambda: file.exists() and "S-2/" in file.read_text()))
+    assert "S-1/" not in file.read_text()
 
 
 async def test_the_choice_of_another_system_holds_at_once_and_after_a_restart(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -17,12 +18,14 @@ from services.billing.tables import invoice_starts
 from services.billing.transfers.connectors.webhook.connector import WebhookConnector, WebhookSettings
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
+from shared.time import HOUR
 from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.billing.invoices.test_final_invoices import raise_and_cancel
 from tests.billing.transfers.test_connectors import SECRET, transfer
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems
 from tests.databases import SetClock
+from tests.sla.story import close_month, granted, lasting, november
 
 
 def open_page(browser: Browser, address: str, path: str) -> Page:
@@ -85,6 +88,24 @@ def test_a_restored_subscription_says_why_it_gets_no_invoice(
             page = open_page(browser, start_console(), "/invoices/next/S-1")
             expect(page.get_by_text("garant subscription invoice-from S-1")).to_be_visible()
             expect(page.get_by_text("no billing address")).to_have_count(0)
+            page.close()
+
+
+def test_the_pages_say_until_when_a_quiet_period_lasts(
+    browser: Browser, start_console: StartConsole, tmp_path: Path
+) -> None:
+    with billing_database("sqlite", tmp_path) as engine, others_away() as others:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        billing.start(starts_on="2026-01-01")
+        billing.book(*granted(close_month(november(lasting("2026-11-10 10:00", 5 * HOUR)))))
+        rules = structs.replace(RULES, quiet_minutes=15)
+        with serve_api(build_api(engine, rules, TOKEN, billing.clock, list, list), "billing"):
+            page = open_page(browser, start_console(**others), "/invoices/next")
+            expect(page.locator("#draft-S-1")).to_contain_text(re.compile("Waiting until .*13:15"))
+            page.goto("/invoices/next/S-1")
+            expect(page.get_by_text(re.compile("the invoice waits until .*13:15"))).to_be_visible()
+            page.goto("/credits/S-1/uptime/2026-11")
+            expect(page.get_by_text(re.compile("automatically before .*13:15"))).to_be_visible()
             page.close()
 
 

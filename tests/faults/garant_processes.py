@@ -28,6 +28,7 @@ from cli.local.ports import HOST
 from shared.contracts.client import send_request
 from tests.plugins.overhead import skip_version_pause
 from tests.plugins.shared_servers import until_the_end
+from tests.waiting import NO_QUIET_PERIOD
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 IMPORTED: Final = (
@@ -150,8 +151,9 @@ def process_starter() -> Starter:
 
 
 def foreign_environment() -> dict[str, str]:
-    """The environment of this process, without Garant's settings."""
-    return {name: value for name, value in os.environ.items() if not name.startswith("GARANT_")}
+    """The environment of this process, with `NO_QUIET_PERIOD` in place of Garant's settings."""
+    foreign = {name: value for name, value in os.environ.items() if not name.startswith("GARANT_")}
+    return foreign | NO_QUIET_PERIOD
 
 
 def is_ready(port: int, path: str = "/ready") -> bool:

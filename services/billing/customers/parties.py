@@ -93,6 +93,10 @@ class InvoicingRules(Struct, frozen=True):
     proposed_seller: Seller | None = None
     is_issuer_fixed: bool = False
     """Whether a variable has set `credits_only`. Otherwise the stored choice decides."""
+    quiet_minutes: int = 0
+    """See `credits/quiet_period.py`."""
+    credits_unchanged_since: int | None = None
+    """If it is set, an invoice leaves the credits that have changed after this instant (ms) to the next."""
 
 
 def read_seller(path: Path) -> Seller:

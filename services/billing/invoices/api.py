@@ -244,6 +244,7 @@ def describe_pending(pending: PendingInvoice, draft: InvoiceDraft) -> PendingInv
             "vat": draft.vat,
             "is_final": draft.is_final,
             "not_before": pending.not_before,
+            "quiet_until": pending.quiet_until,
             "needs_void": pending.final is not None and pending.final.blocked_by is not None,
             "account": pending.subscription.started.account,
             "uninvoiced_terms": pending.uninvoiced_terms,

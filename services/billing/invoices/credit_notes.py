@@ -17,6 +17,7 @@ from sqlalchemy import Connection, Engine, Row, insert, select
 from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.seller.store import has_seller, with_chosen_issuer
@@ -58,8 +59,8 @@ def issue_credit_notes(
     among: Sequence[str] | None = None,
 ) -> list[str]:
     """Issues a credit note for each subscription that has ended and whose last month is closed, if credit is
-    left. Returns their numbers. Calls `beat` before each, for the liveness check. A caller that knows which
-    subscriptions are `is_to_refund` gives them as `among`, and saves the search."""
+    left and no quiet period lasts. Returns their numbers. Calls `beat` before each, for the liveness check. A
+    caller that knows which subscriptions are `is_to_refund` gives them as `among`, and saves the search."""
     with read_transaction(engine) as connection:
         if rules.credits_only or not has_seller(connection, rules):
             return []
@@ -114,6 +115,8 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
         now = clock()
         today = local_date(now, rules.zone)
         if not credits or not is_last_month_closed(connection, subscription, today):
+            return None
+        if find_quiet_periods(connection, [id], rules.quiet_minutes, now):
             return None
         number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
         lines = tuple(_credit_lines(connection, subscription, credits, parties, rules.zone))

@@ -49,7 +49,7 @@ from services.billing.tables import invoice_lines, invoices, values_of, voids
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
-from shared.time import Instant
+from shared.time import MINUTE, Instant
 
 log = structlog.get_logger()
 
@@ -64,6 +64,8 @@ def issue_due_invoices(
     """Issues those of the `pending` invoices that are due. Returns their numbers. Calls `beat` before each,
     for the liveness check."""
     now, numbers = clock(), []
+    if rules.quiet_minutes:  # an invoice cannot always wait, and a credit may change during this round
+        rules = structs.replace(rules, credits_unchanged_since=now - rules.quiet_minutes * MINUTE)
     for one in pending:
         if one.is_due(now):
             beat()

@@ -60,6 +60,10 @@ def preview_for_parties(
         read_fee(connection, subscription, term, entries),
         deductible_credits(balances, subscription),
     )
+    if (since := rules.credits_unchanged_since) is not None:
+        changed = {one.credit for one in entries if one.kind == "credit" and one.booked_at > since}
+        is_last = not subscription.runs_on(term[1])  # what the last invoice leaves out may be forfeited
+        credits = [one for one in credits if one.credit not in changed or (one.forfeits and is_last)]
     draft = draft_for_parties(subscription, term, fee, parties, rules, credits, changes, charged)
     return structs.replace(draft, held=Amount(sum(held)))
 

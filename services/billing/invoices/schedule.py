@@ -5,7 +5,7 @@ it is a draft. Where that takes longer than `issue_after_hours` after the term b
 them. More than two terms of a subscription at once need approval, because then a clock is wrong, or another
 system invoiced the customer before. A final invoice waits for the subscription's last month, and for the days
 in which it can be waived. Terms that began before their subscription was imported are left out until a
-person has decided on them (see `waiting_terms.py`).
+person has decided on them (see `waiting_terms.py`). Every invoice waits for a quiet period, too.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, bindparam, func, or_, select, union
 
+from services.billing.credits.quiet_period import QuietPeriod, find_quiet_periods
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import find_parties
 from services.billing.invoices.final_invoices import (
@@ -99,6 +100,16 @@ class PendingInvoice(Struct, frozen=True):
     """Until when a final invoice waits in any case."""
     released_terms: int = 0
     """How many of the `uninvoiced_terms` a person has released after an import."""
+    quiet_period: QuietPeriod | None = None
+
+    @property
+    def quiet_until(self) -> Instant | None:
+        """Until when it waits for further changes. They do not make a term's invoice late; one that was late
+        before they began waits for all of them, so that it can deduct their credits."""
+        if (quiet := self.quiet_period) is None:
+            return None
+        is_limited = self.final is None and quiet.began_at <= self.issue_at
+        return min(quiet.ends_at, self.issue_at) if is_limited else quiet.ends_at
 
     @property
     def place(self) -> str:
@@ -114,7 +125,7 @@ class PendingInvoice(Struct, frozen=True):
 
     def is_due(self, now: Instant) -> bool:
         """Whether the invoice is to be issued now."""
-        if self.not_before is not None and now < self.not_before:
+        if any(one is not None and now < one for one in (self.not_before, self.quiet_until)):
             return False
         is_ready = self.waits_for_month is None or now >= self.issue_at
         return is_ready and not self.needs_approval and self.blocked_by is None
@@ -154,7 +165,7 @@ def list_pending_invoices(
     return [
         invoice
         for start in range(0, len(chosen), MAX_IN_QUERY)
-        for invoice in _describe_pending(connection, rules, today, chosen[start : start + MAX_IN_QUERY], held)
+        for invoice in _describe_pending(connection, rules, now, chosen[start : start + MAX_IN_QUERY], held)
     ]
 
 
@@ -171,7 +182,7 @@ def scan_pending_invoices(
     today, held = local_date(now, rules.zone), find_held_subscriptions(connection)
     for page in _read_maybe_uninvoiced(connection, through or today, None, among):
         if found := list(_find_pending(connection, rules, through or today, [page])):
-            yield from _describe_pending(connection, rules, today, found, held)
+            yield from _describe_pending(connection, rules, now, found, held)
 
 
 def find_pending_places(
@@ -205,13 +216,14 @@ def _find_pending(
 def _describe_pending(
     connection: Connection,
     rules: InvoicingRules,
-    today: date,
+    now: Instant,
     uninvoiced: Sequence[_Uninvoiced],
     held: Collection[str],
 ) -> Iterator[PendingInvoice]:
+    today, ids = local_date(now, rules.zone), [one.id for one, _, _ in uninvoiced]
     awaited = find_awaited_months(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
     parties = find_parties(connection, rules, {one.payer for one, _, _ in uninvoiced}, today)
-    holds = read_holds(connection, [one.id for one, _, _ in uninvoiced])
+    holds, quiet = read_holds(connection, ids), find_quiet_periods(connection, ids, rules.quiet_minutes, now)
     for subscription, terms, final in uninvoiced:
         problem = InvoiceBlocked(HELD) if subscription.id in held else parties.get(subscription.payer)
         hold = holds.get(subscription.id)
@@ -223,6 +235,7 @@ def _describe_pending(
             issue_at=_stop_waiting_at(terms[0][0], rules),
             blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
             released_terms=sum(hold.is_released(term) for term in terms) if hold else 0,
+            quiet_period=quiet.get(subscription.id),
         )
         yield invoice if final is None else _as_final(invoice, final, rules)
 

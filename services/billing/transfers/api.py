@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, Row
 
-from services.billing.transfers.schedule import retry_transfers
+from services.billing.transfers.schedule import ASKED_FOR, retry_transfers
 from services.billing.transfers.store import list_transfers
 from shared.contracts.billing.requests.credits import (
     RetryTransfers,
@@ -35,6 +35,7 @@ def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
     @routes.post("/transfers/retry")
     def retry(body: RetryTransfers) -> RetriedResponse:
         """Has the other billing system asked about credits now, rather than when it is their turn."""
-        return RetriedResponse(transfers=retry_transfers(engine, clock(), body.credit))
+        due_at = clock() if body.credit is None else ASKED_FOR
+        return RetriedResponse(transfers=retry_transfers(engine, due_at, body.credit))
 
     return routes

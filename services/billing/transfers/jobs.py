@@ -28,6 +28,7 @@ from sqlalchemy import (
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.credits.search import read_credit, read_last_revisions
 from services.billing.credits.sums import read_ledgers
@@ -50,6 +51,7 @@ from services.billing.transfers.connectors.connector import (
 )
 from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import (
+    ASKED_FOR,
     CHECK_EVERY_MS,
     retry_transfers,
     wait_after_problem,
@@ -217,7 +219,12 @@ def next_reference(credit: str, revision: int, used: Iterable[str]) -> str:
 
 
 def transfer_credits(
-    engine: Engine, connector: Connector, zone: str, clock: Clock, beat: Callable[[], None] = lambda: None
+    engine: Engine,
+    connector: Connector,
+    zone: str,
+    clock: Clock,
+    beat: Callable[[], None] = lambda: None,
+    quiet_minutes: int = 0,
 ) -> None:
     """Makes the other system agree with the plan, as far as it answers, and books what it has deducted. Calls
     `beat` before each credit, for the liveness check."""
@@ -235,6 +242,12 @@ def transfer_credits(
         is_ended, wait_ms = ends_at is not None and ends_at <= now, None
         # A transfer that was planned anew meanwhile stays due.
         is_unchanged = c.number == transfer.number, c.amount == transfer.amount
+        if transfer.next_attempt_at != ASKED_FOR and not _lowers_line(transfer, is_ended):
+            with read_transaction(engine) as connection:
+                quiet = find_quiet_periods(connection, [line.subscription], quiet_minutes, now)
+            if quiet:
+                _update(engine, *is_unchanged, next_attempt_at=quiet[line.subscription].ends_at)
+                continue
         told: dict[str, object] = {}
         try:
             problem, awaited = _transfer_credit(engine, connector, line, transfer.system, is_ended, clock)
@@ -263,6 +276,13 @@ def transfer_credits(
         if ends_at is not None and not is_ended:
             next_at = min(next_at, ends_at)
         _update(engine, *is_unchanged, problem=problem, next_attempt_at=next_at, checked_at=now, **told)
+
+
+def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
+    """Whether the other system has more than it should. That cannot wait for a quiet period, in which it may
+    issue its invoice. After the subscription's end, though, what is left would become a credit note."""
+    may_have_more = transfer.amount < (transfer.written or 0) or (transfer.unanswered and not transfer.amount)
+    return bool(may_have_more) and not (is_ended and transfer.amount)
 
 
 def ask_before_payout(

@@ -1,7 +1,7 @@
 """When another billing system is asked about a credit again.
 
 Every 15 minutes, unless the system rations its reads. Whatever billing itself learns, such as a correction or
-the end of the subscription, makes a transfer due at once.
+the end of the subscription, makes a transfer due at once; it may then wait for a quiet period.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ from shared.time import DAY, HOUR, MINUTE, Instant
 
 CHECK_EVERY_MS = 15 * MINUTE
 """How long after a transfer the other system is asked whether its invoice was issued."""
+ASKED_FOR = Instant(1)
+"""The `next_attempt_at` of a transfer that a person has asked for: it comes first, even in a quiet period."""
 _LONGEST_WAIT_MS = 7 * DAY
 """An invoice may come out of turn, after an upgrade for example."""
 

@@ -112,6 +112,10 @@ class BookedCreditResponse(CreditResponse):
         description="Where another billing system issues the invoices: the id for its line that deducts the "
         "credit. It stays the same until the credit is settled"
     )
+    quiet_until: TimeText | None = Field(
+        default=None,
+        description="Until when to wait before deducting it: its subscription or a credit has just changed",
+    )
 
 
 class ReleaseResponse(Answer):

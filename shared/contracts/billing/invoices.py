@@ -79,6 +79,9 @@ class PendingInvoiceResponse(DraftResponse):
     not_before: TimeText | None = Field(
         default=None, description="Until when a final invoice waits, so that it can be waived"
     )
+    quiet_until: TimeText | None = Field(
+        default=None, description="Until when it waits, because the subscription or a credit has just changed"
+    )
     blocked_by: str | None = Field(description="What somebody must complete first, such as an address")
     needs_void: bool = Field(
         default=False, description="Whether a final invoice waits for another one to be voided"

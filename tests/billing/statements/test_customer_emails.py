@@ -71,12 +71,12 @@ class Post:
         query = select(outgoing_emails).where(outgoing_emails.c.purpose.in_(("statement", "credit")))
         return self.services.in_support(lambda connection: connection.execute(query).all())
 
-    async def send(self, after_minutes=10):
+    async def send(self, after_minutes=10, rules=RULES):
         """The new emails, by contact."""
         billing = self.billing
         billing.clock.now += after_minutes * MINUTE
         await sender.send_due_emails(
-            billing.engine, RULES, self.services.sources, billing.clock, lambda: None
+            billing.engine, rules, self.services.sources, billing.clock, lambda: None
         )
         new = [one for one in self.stored() if one.id not in self._seen]
         self._seen |= {one.id for one in new}
@@ -234,6 +234,30 @@ async def test_a_late_credit_is_told_with_its_ticket_and_its_cap(post, billing):
     billing.book(replace(late, credit="S-1/response/desk/7"))
 
     assert "late response to ticket desk/7 (capped at CHF 5.00 for the billing period)" in await post.text()
+
+
+async def test_a_credit_that_is_taken_back_in_its_quiet_period_is_never_told(post, billing):
+    rules = replace(RULES, quiet_minutes=15)
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("5.00", period="2026-11"))
+    assert not await post.send(10, rules)
+    billing.book(credit("-5.00", total="0.00", revision=2, period="2026-11"))
+    assert not await post.send(15, rules)
+
+    billing.book(credit("3.00", total="3.00", revision=3, period="2026-11"))
+    assert not await post.send(14, rules)
+    assert "CHF 3.00" in words((await post.send(1, rules))["C-1"])
+
+
+async def test_a_statement_waits_for_the_quiet_period(post, billing):
+    rules = replace(RULES, quiet_minutes=15)
+    post.switch(statements=True)
+    post.close_november()
+    post.services.story.record(corrected("2026-11-25 00:00", "2026-11-25 09:00", "down"))
+    post.services.catch_up()
+    assert not await post.send(10, rules)
+    assert list(await post.send(20, rules)) == ["C-1"]
 
 
 async def test_a_held_credit_is_told_when_it_is_released(post, billing):

@@ -13,7 +13,9 @@ from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.links import create_link, end_link, find_link, read_link
+from services.billing.credits.quiet_period import QuietPeriod, find_quiet_periods
 from services.billing.credits.search import (
+    credit_subscription,
     find_credits,
     list_releases,
     list_statuses,
@@ -37,7 +39,7 @@ from shared.web.paging import PAGED, CutPage
 CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime/2026-11")]
 
 
-def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
+def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes: int = 0) -> APIRouter:
     """Lists and shows credits, and switches their links on and off."""
     routes = APIRouter(tags=["credits"])
 
@@ -49,8 +51,11 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
             credits = find_credits(
                 connection, page.status, page.account, page.search, page.after, page.limit + 1, today
             )
-            references = read_references(connection, {one.subscription for one in credits})
-        return [_credit_fields(one, references, today) for one in cut(credits, page, lambda one: one.number)]
+            ids = {one.subscription for one in credits}
+            references = read_references(connection, ids)
+            quiet = find_quiet_periods(connection, ids, quiet_minutes, clock())
+        shown = cut(credits, page, lambda one: one.number)
+        return [_credit_fields(one, references, quiet, today) for one in shown]
 
     @routes.get("/credit-statuses")
     def statuses() -> list[CreditStatus]:
@@ -76,7 +81,8 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
     def show(credit: CreditPath) -> dict[str, Any]:
         """Shows a credit: its ledger entries, who released it, and how it was calculated."""
         with read_transaction(engine) as connection:
-            return _record(connection, credit, local_date(clock(), zone))
+            quiet = find_quiet_periods(connection, [credit_subscription(credit)], quiet_minutes, clock())
+            return _record(connection, credit, quiet, local_date(clock(), zone))
 
     @routes.get("/credit-links/{number}", response_model=LinkResponse)
     def show_link(number: Annotated[int, Path(ge=1, lt=2**63)]) -> Row[Any]:
@@ -87,15 +93,20 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
     return routes
 
 
-def _credit_fields(balance: CreditBalance, references: dict[str, str], today: date) -> dict[str, Any]:
-    return {**credit_fields(balance, today), "reference": references.get(balance.credit)}
+def _credit_fields(
+    balance: CreditBalance, references: dict[str, str], quiet: dict[str, QuietPeriod], today: date
+) -> dict[str, Any]:
+    until = quiet[balance.subscription].ends_at if balance.subscription in quiet else None
+    return credit_fields(balance, today) | {"reference": references.get(balance.credit), "quiet_until": until}
 
 
-def _record(connection: Connection, credit: str, today: date) -> dict[str, Any]:
+def _record(
+    connection: Connection, credit: str, quiet: dict[str, QuietPeriod], today: date
+) -> dict[str, Any]:
     balance, entries = read_credit(connection, credit)
     held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
     return {
-        **_credit_fields(balance, read_references(connection, [balance.subscription]), today),
+        **_credit_fields(balance, read_references(connection, [balance.subscription]), quiet, today),
         "entries": entries,
         "releases": list_releases(connection, balance.subscription, credit),
         "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],

@@ -15,6 +15,7 @@ from sqlalchemy import Connection, Engine, Row, delete, select, update
 
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.search import credit_subscription, read_last_revisions
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
@@ -35,17 +36,21 @@ from shared.contracts.support.requests.customer_emails import (
 from shared.database import Clock, read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import credit_day, period_dates
-from shared.time import parse_instant
+from shared.time import Instant, parse_instant
 
 _c = credit_queue.c
 
 
-async def send_next_credits(engine: Engine, zone: str, support: SupportClient, clock: Clock) -> bool:
-    """Hands the credits of the next account to support. Returns False where none is due. Raises
-    SupportAway."""
+async def send_next_credits(
+    engine: Engine, zone: str, support: SupportClient, clock: Clock, quiet_minutes: int = 0
+) -> bool:
+    """Hands the credits of the next account to support, or puts them off for a quiet period. Returns False
+    where none is due. Raises SupportAway."""
     rows = await asyncio.to_thread(_take_next, engine, clock())
     if not rows:
         return False
+    if await asyncio.to_thread(_put_off_while_quiet, engine, rows, quiet_minutes, clock()):
+        return True
     email = await asyncio.to_thread(_write_email, engine, rows, zone, clock())
     if email.credits:
         await hand_over(support, QUEUE_CREDIT_EMAIL.path, email.account, email)
@@ -64,6 +69,19 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
             of_account = update(credit_queue).filter_by(account=rows[0].account)
             connection.execute(of_account.values(next_attempt_at=now + ATTEMPT_MS))
     return rows
+
+
+def _put_off_while_quiet(engine: Engine, rows: Sequence[Row[Any]], minutes: int, now: Instant) -> bool:
+    """Returns whether any of the credits is in a quiet period. Then they all wait for its end."""
+    with read_transaction(engine) as connection:
+        quiet = find_quiet_periods(
+            connection, {credit_subscription(one.credit) for one in rows}, minutes, now
+        )
+    if quiet:
+        with write_transaction(engine) as connection:
+            of_account = update(credit_queue).filter_by(account=rows[0].account)
+            connection.execute(of_account.values(next_attempt_at=max(one.ends_at for one in quiet.values())))
+    return bool(quiet)
 
 
 def _remove(engine: Engine, rows: Sequence[Row[Any]]) -> None:

@@ -49,6 +49,8 @@ async def send_customer_emails(
 ) -> None:
     """Runs until it is cancelled or the database fails. Several instances may run at once."""
     await gate.wait(beat)
+    if current().quiet_minutes:  # the consumer first books the changes that came while billing was stopped
+        await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
     await keep_handing_over(
         "billing.customer-emails",
         lambda: send_due_emails(engine, current().rules, sources, clock, beat),
@@ -68,7 +70,7 @@ async def send_due_emails(
         beat()
         try:
             if not (
-                await send_next_credits(engine, rules.zone, sources.support, clock)
+                await send_next_credits(engine, rules.zone, sources.support, clock, rules.quiet_minutes)
                 or await send_next_statement(engine, rules, sources, clock)
             ):
                 return False

@@ -14,6 +14,7 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
+from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
@@ -36,7 +37,7 @@ from shared.contracts.support.requests.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Unavailable
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import DAY, HOUR, MINUTE
+from shared.time import DAY, HOUR, MINUTE, Instant
 
 log = structlog.get_logger()
 
@@ -73,7 +74,7 @@ def queue_ended_months(engine: Engine, zone: str, now: int) -> None:
 async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> bool:
     """Hands the next statement that is due to support, or puts it off. Returns False where none is due.
     Raises SupportAway and Unavailable."""
-    taken = await asyncio.to_thread(_take_next, engine, clock())
+    taken = await asyncio.to_thread(_take_next, engine, rules.quiet_minutes, clock())
     if taken is None:
         return False
     account, month, is_ready = taken
@@ -91,7 +92,7 @@ async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: So
     return True
 
 
-def _take_next(engine: Engine, now: int) -> tuple[str, date, bool] | None:
+def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, date, bool] | None:
     """The account and month, and whether that statement is to be sent now."""
     with read_transaction(engine) as connection:
         due = select(statement_queue).where(_c.next_attempt_at <= now).order_by(_c.next_attempt_at)
@@ -100,13 +101,14 @@ def _take_next(engine: Engine, now: int) -> tuple[str, date, bool] | None:
             return None
         known = read_account_months(connection, row.account)
         is_wanted = _was_customer(connection, known, row.month)
+        quiet = find_quiet_periods(connection, [one.id for one in known.subscriptions], quiet_minutes, now)
     due_at = max(row.due_at, known.closes_at(row.month))
     if not is_wanted or now > due_at + _GIVE_UP_MS:
         if is_wanted:
             log.error("billing.statement-email.given-up", account=row.account, month=f"{row.month:%Y-%m}")
         _remove(engine, row.account, row.month)
         return row.account, row.month, False
-    is_ready = known.is_final(row.month, local_date(now, known.versions.zone))
+    is_ready = not quiet and known.is_final(row.month, local_date(now, known.versions.zone))
     pause = min(max((now - due_at) // 4, ATTEMPT_MS if is_ready else MINUTE), _LONGEST_PAUSE_MS)
     next_attempt_at = now + pause if is_ready else max(now, due_at) + pause
     with write_transaction(engine) as connection:
