@@ -1,6 +1,6 @@
 """Local dates: when a date begins, the date at an instant, months, and the terms of subscriptions.
 
-The rules of time zones come from the package `tzdata`, which the lock file pins. So the same history gives
+The rules of time zones come from the package `tzdata`, which pyproject.toml pins. So the same history gives
 the same results on every machine, whatever its operating system knows about summer time.
 """
 
@@ -10,10 +10,11 @@ import calendar as _calendar
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from functools import cache, lru_cache
-from importlib import resources
+from importlib import import_module, resources
 from zoneinfo import ZoneInfo
 
 from shared.time import DAY, HOUR, MINUTE, SECOND
+from shared.unicode14 import quote
 
 _DAY = timedelta(days=1)
 
@@ -26,9 +27,14 @@ class UnknownZone(ValueError):
 def zone(name: str) -> ZoneInfo:
     """The zone `name`, e.g. "Europe/Zurich". Raises UnknownZone."""
     if name not in list_zones():  # a disk would find a file under other spellings, too
-        raise UnknownZone(f"{name!r} is not a time zone; use a name like Europe/Zurich")
+        raise UnknownZone(f"{quote(name)} is not a time zone; use a name like Europe/Zurich")
     with resources.files("tzdata").joinpath(f"zoneinfo/{name}").open("rb") as file:
         return ZoneInfo.from_file(file, key=name)
+
+
+def tzdata_version() -> str:
+    """The version of the package `tzdata` that is installed, like "2026.6"."""
+    return str(import_module("tzdata").__version__)
 
 
 @cache

@@ -7,6 +7,8 @@ import re
 from fractions import Fraction
 from math import gcd
 
+from shared.unicode14 import quote
+
 _AMOUNT = re.compile(r"(-?)(\d{1,16})(?:\.(\d{1,2}))?\Z", re.ASCII)
 _DECIMALS = tuple(f"{number:02d}" for number in range(100))
 _WITHOUT_MINOR_UNIT = frozenset(
@@ -34,7 +36,7 @@ def parse_amount(text: str) -> Amount:
     """Parses "33.27". Raises ValueError where `text` is not a number, or has more than two decimals."""
     found = _AMOUNT.match(text)
     if found is None:
-        raise ValueError(f'{text!r} is not an amount of money; write it with two decimals, like "33.27"')
+        raise ValueError(f'{quote(text)} is not an amount of money; write it with two decimals, like "33.27"')
     sign, whole, hundredths = found.groups()
     value = int(whole) * 100 + int((hundredths or "0").ljust(2, "0"))
     return Amount(-value if sign else value)

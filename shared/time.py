@@ -3,8 +3,12 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+import re
+from calendar import monthrange
+from datetime import UTC, date, datetime
 from functools import lru_cache
+
+from shared.unicode14 import quote
 
 SECOND = 1_000
 MINUTE = 60 * SECOND
@@ -49,24 +53,52 @@ def parse_instant(text: str) -> Instant:
 
 @lru_cache(maxsize=256)
 def _hour_start(text: str) -> int:
-    # From its last millisecond: Python 3.14 reads 24:00:00, but there is no hour 24.
-    return _parse(f"{text}59:59.999Z") + 1 - HOUR
+    return _parse(f"{text}00:00.000Z")
 
 
 def _parse(text: str) -> Instant:
     if len(text) == 20 and text.endswith("Z"):
         text = text[:19] + ".000Z"
     if len(text) != 24 or text[4::3][:6] != "--T::." or text[23] != "Z" or not text.isascii():
-        raise ValueError(f"{text!r} is not an instant; write it as 2026-11-01T00:00:00.000Z (UTC)")
+        raise ValueError(f"{quote(text)} is not an instant; write it as 2026-11-01T00:00:00.000Z (UTC)")
     try:
-        moment = datetime.fromisoformat(text[:23])
+        day, ms = _read_fields(text)
     except ValueError as error:
         raise ValueError(f"{text!r} is not an instant: {error}") from None
-    if not FIRST_YEAR <= moment.year <= LAST_YEAR:
+    if not FIRST_YEAR <= day.year <= LAST_YEAR:
         raise ValueError(f"{text!r} lies outside the years {FIRST_YEAR} to {LAST_YEAR}; correct the year")
-    days = moment.toordinal() - _EPOCH_ORDINAL
-    seconds = (moment.hour * 60 + moment.minute) * 60 + moment.second
-    return Instant(days * DAY + seconds * SECOND + moment.microsecond // 1_000)
+    return Instant((day.toordinal() - _EPOCH_ORDINAL) * DAY + ms)
+
+
+_FIELDS = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)\.(?:(\d{3}|\d\d(?=Z))Z?|([+-]\d\d))Z")
+
+
+def _read_fields(text: str) -> tuple[date, int]:
+    """The date of an instant and its time of day (ms). Raises ValueError.
+
+    Histories record what `datetime.fromisoformat` of Python 3.11 accepted, and its words for the rest. Other
+    Pythons differ in both, so they are spelled out here, even the offset in the place of the decimals.
+    """
+    if (found := _FIELDS.fullmatch(text)) is None:
+        raise ValueError(f"Invalid isoformat string: {text[:23]!r}")
+    year, month, day, hour, minute, second = map(int, found.groups()[:6])
+    if abs(offset := int(found[8] or 0)) >= 24:
+        days, hours = divmod(offset, 24)
+        raise ValueError(
+            "offset must be a timedelta strictly between -timedelta(hours=24) and timedelta(hours=24), "
+            f"not datetime.timedelta(days={days}{f', seconds={hours * 3600}' if hours else ''})."
+        )
+    if year == 0:
+        raise ValueError("year 0 is out of range")
+    if not 1 <= month <= 12:
+        raise ValueError("month must be in 1..12")
+    if not 1 <= day <= monthrange(year, month)[1]:
+        raise ValueError("day is out of range for month")
+    for name, value, most in ("hour", hour, 23), ("minute", minute, 59), ("second", second, 59):
+        if value > most:
+            raise ValueError(f"{name} must be in 0..{most}")
+    ms = hour * HOUR + minute * MINUTE + second * SECOND + int((found[7] or "").ljust(3, "0"))
+    return date(year, month, day), ms
 
 
 _SIXTY = [f"{number:02d}" for number in range(60)]

@@ -27,6 +27,7 @@ PURE_SHARED = (
         "shared/decoding.py",
         "shared/events/codec.py",
         "shared/money.py",
+        "shared/unicode14.py",
         "shared/events/target_lists.py",
         "shared/terms/credit_periods.py",
     ),

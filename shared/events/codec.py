@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Any, TypeVar
 
 import msgspec
@@ -19,10 +20,12 @@ from shared.events import (
     Source,
     TargetConfigured,
     TargetsObserved,
+    TermsPublished,
 )
 from shared.events.target_lists import cut_targets, paste_targets
 from shared.money import Amount, format_amount, parse_amount
 from shared.time import Instant, format_instant, parse_instant
+from shared.unicode14 import escape_unprintable, is_printable
 
 T = TypeVar("T")
 
@@ -41,6 +44,10 @@ _ESCAPED_NUL = b"\\u0000"
 _BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
 """Few records have any of these, and a single byte is found many times faster than several."""
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
+_ASTRAL = re.compile(rb"[\xf0-\xf4][\x80-\xbf]{3}|\\u[dD][89abAB]\w\w\\u[dD]\w{3}")
+"""A character beyond U+FFFF in JSON, as UTF-8 or escaped."""
+_QUOTING = "Invalid enum value "
+"""How the one error begins in which a JSON decoder quotes a text with `repr`."""
 
 
 class Undecodable(ValueError):
@@ -154,8 +161,11 @@ def decode_entry_with_event(data: bytes) -> DecodedEntry | None:
             if type(entry.event) is TargetsObserved:
                 event = TargetsObserved(cut[1].targets, entry.event.through)
                 return DecodedEntry(entry.recorded_at, entry.source, event)
-        return _entry_with_event.decode(data)
-    except _DECODE_ERRORS:
+        entry = _entry_with_event.decode(data)
+        if isinstance(entry.event, TermsPublished):
+            _refuse_new_digits(_entry_with_event, data)
+        return entry
+    except (Undecodable, *_DECODE_ERRORS):
         return None
 
 
@@ -183,6 +193,8 @@ def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
     try:
         line = _plain_line.decode(data)
         recorded_at, event = parse_instant(line.recorded_at), _event.decode(line.event)
+        if isinstance(event, TermsPublished):
+            _refuse_new_digits(_event, bytes(line.event))
     except (ValueError, *_DECODE_ERRORS):
         return None
     if line.stated is not msgspec.UNSET or not line.recorded_at[20:23].isdigit():
@@ -244,7 +256,27 @@ def _decode_record(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw
         raise Undecodable("a text contains the character U+0000, which databases cannot store; leave it out")
     if _is_too_deep(data):
         raise Undecodable(f"nested deeper than {MAX_NESTING} levels")
+    if not data.isascii() or _BACKSLASH in data:
+        _refuse_new_digits(decoder, data)
     return _decode(decoder, data)
+
+
+def _refuse_new_digits(decoder: msgspec.json.Decoder[Any], data: bytes) -> None:
+    """Raises Undecodable for a decimal with a digit that is newer than Unicode 14, as Python 3.11 does.
+    `Decimal` reads the digits of every script that its Python knows, and keeps no trace of them."""
+    if (masked := _ASTRAL.sub(_mask_if_new, data)) != data:
+        try:
+            decoder.decode(masked)
+        except _DECODE_ERRORS as error:
+            if str(error).startswith("Invalid decimal string"):
+                raise Undecodable(str(error)) from None
+
+
+def _mask_if_new(found: re.Match[bytes]) -> bytes:
+    with suppress(*_DECODE_ERRORS):
+        if not is_printable(_any.decode(b'"%b"' % found[0])):
+            return "\U0010ffff".encode()
+    return found[0]
 
 
 def _is_too_deep(data: bytes) -> bool:
@@ -263,4 +295,5 @@ def _decode(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw) -> An
     try:
         return decoder.decode(data)
     except _DECODE_ERRORS as error:
-        raise Undecodable(str(error)) from None
+        reason = str(error)
+        raise Undecodable(escape_unprintable(reason) if reason.startswith(_QUOTING) else reason) from None

@@ -15,6 +15,7 @@ from msgspec import NODEFAULT, Struct, structs
 
 from shared.decoding import decoded_in_threads
 from shared.terms.model import Since, Terms
+from shared.unicode14 import escape_unprintable
 
 LATEST_FORM = 3
 """The highest number in a `Since` of the model."""
@@ -75,8 +76,11 @@ def read_terms(fields: object, form: int) -> Terms:
     try:
         terms: Terms = to_model(msgspec.convert(fields, in_form(Terms, form)))
     except msgspec.ValidationError as error:
-        reason, found, place = str(error).rpartition("`$")
-        raise ValueError(f"{reason}`$.terms{place}" if found else f"{error} - at `$.terms`") from None
+        text = str(error)
+        if text.startswith("Invalid value "):  # `convert` quotes an unknown tag with `repr`
+            text = escape_unprintable(text)
+        reason, found, place = text.rpartition("`$")
+        raise ValueError(f"{reason}`$.terms{place}" if found else f"{text} - at `$.terms`") from None
     return terms
 
 

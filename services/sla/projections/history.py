@@ -13,7 +13,7 @@ from services.sla.projections.ticket_store import TicketStore
 from services.sla.projections.timeline_store import TimelineStore
 from shared.terms.versions import TermsVersions
 
-STATE_VERSION = 5
+STATE_VERSION = 6
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()
