@@ -45,6 +45,10 @@ WHAT_TO_DO = {
         "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "
         "still missing, look into the quarantine: garant credit quarantine."
     ),
+    "restated-credit": (
+        "An earlier release may have calculated this credit differently, on a Python newer than 3.11. Once "
+        "the SLA service and billing are upgraded, decide which total is paid: garant credit quarantine."
+    ),
     "unexpected-entry": (
         "Billing has booked a credit that the journal does not cause. Do not pay it: settle it by hand, and "
         "find out where it came from."

@@ -321,7 +321,9 @@ def _proof(console: Console, found: Explanation) -> None:
     place = f"partition {journal.partition}, up to offset {journal.offset}"
     replayed = f"{found.replayed_entries} journal entries ({place})"
     limits = []
-    if found.replay_agrees and found.checkpoints:
+    if found.newer_python:
+        text = f"{found.newer_python} {replayed} lead to the revisions above."
+    elif found.replay_agrees and found.checkpoints:
         offsets = ", ".join(map(str, found.checkpoints))
         start = (
             "the checkpoint before offset" if len(found.checkpoints) == 1 else "checkpoints before offsets"

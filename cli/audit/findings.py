@@ -29,6 +29,8 @@ class Findings(Struct):
     """The changes of state that no probe result is behind, oldest first."""
     late: list[tuple[list[LateFact], str]] = []
     """The late facts of each partition, with their time zone."""
+    notes: list[str] = []
+    """What differs for a known and harmless reason."""
 
     def add(self, other: Findings) -> None:
         """Adds the result of another check."""
@@ -37,6 +39,7 @@ class Findings(Struct):
         self.left_out += other.left_out
         self.stated += other.stated
         self.late += other.late
+        self.notes += other.notes
 
 
 def differing_fields(expected: bytes, actual: bytes, witness: str = "the journal") -> str:

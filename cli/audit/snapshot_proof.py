@@ -11,12 +11,14 @@ import asyncio
 from collections.abc import Iterable, Mapping
 
 from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.newer_python import find_divergence
 from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
 from services.sla.sla_snapshots import restore_history
 from services.sla.state_store import StateUnusable, read_manifest
 from shared.errors import OperatorError
 from shared.events import JournalPosition
 from shared.events.codec import decode_emitted_event
+from shared.events.restatements import is_restatement
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader, read_topic
 from shared.settings import KafkaSettings
 from shared.time import DAY, HOUR
@@ -68,6 +70,13 @@ def _prove(settings: KafkaSettings, history: History) -> None:
             break
         digest = extend_digest(digest, record.value or b"")
     if digest != history.digest:
+        found = find_divergence(journal, history.partition, read_topic(settings, REJECTED))
+        if found and event and event[0] in (one.journal for one, _ in found.theirs):
+            raise SnapshotContradicted(
+                f"An earlier release wrote journal partition {history.partition} on a Python newer than "
+                "3.11, so its last event does not lead to the snapshot. Leave out --from-snapshot until "
+                "the SLA service has published a new event."
+            )
         since = "the beginning" if place is None else f"the event that entry {place.offset} caused"
         raise SnapshotContradicted(
             f"The snapshot of journal partition {history.partition} at offset {history.position} has the "
@@ -86,9 +95,11 @@ def _last_event(settings: KafkaSettings, history: History) -> tuple[JournalPosit
                 for record in read_topic(settings, topic, starts, reader):
                     data = record.value or b""
                     try:
-                        place = decode_emitted_event(data).journal
+                        place = (event := decode_emitted_event(data)).journal
                         digest = extend_digest(bytes.fromhex(place.digest), data)
                     except ValueError:  # no event of ours
+                        continue
+                    if is_restatement(event):
                         continue
                     if place.partition == history.partition and place.offset <= history.position:
                         positions[place.offset, place.index] = place, digest

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import Engine, RowMapping, select
 
 from cli.audit.advice import WHAT_TO_DO
@@ -30,17 +31,19 @@ from cli.audit.snapshot_proof import (
 from cli.audit.topic_source import KafkaTopics, TopicSource
 from services.billing.tables import ledger_entries, positions, quarantine
 from services.sla.audit.journal import Journal
+from services.sla.audit.newer_python import find_divergence, find_restatements
 from services.sla.audit.partition_replay import Replayed, new_history, replay_partitions
 from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.history import History
 from shared.database import read_transaction
 from shared.database.consumer_offsets import partition_name, read_offsets
 from shared.events import CreditGranted, EmittedEvent, JournalPosition
-from shared.events.codec import Undecodable, decode_emitted_event, encode
+from shared.events.codec import Undecodable, decode_credit, decode_emitted_event, encode
+from shared.events.restatements import encode_without_digest
 from shared.locales.plurals import counted
-from shared.money import Amount
+from shared.money import Amount, format_amount
 from shared.settings import KafkaSettings
-from shared.topics import CREDITS, JOURNAL, TOPIC_OF, Topic
+from shared.topics import CREDITS, JOURNAL, REJECTED, TOPIC_OF, Topic
 
 __all__ = ["WHAT_TO_DO", "Difference", "compare_replay", "find_differences"]
 
@@ -114,7 +117,11 @@ def compare_replay(
         late=[one.late for one in ends if one.late],
     )
     findings.add(_describe_checkpoints({one.partition: one.checkpoints for one in ends if one.checkpoints}))
-    if unmatched:
+    if unmatched and any(_compare_events(source, scope, unmatched, {})):
+        pending = _Pending(unmatched, unpublished, credits, unbooked)
+        for partition in sizes:
+            findings.notes += _allow_divergence(source, partition, ledger, pending)
+            findings.differences += _allow_restatements(source, partition, ledger, pending)
         findings.differences += _compare_events(source, scope, unmatched, unpublished)
     findings.differences += (_missing("missing-event", *one) for one in unpublished.items())
     if billing is None:
@@ -133,6 +140,67 @@ def compare_replay(
     findings.differences += (_missing("missing-entry", *one) for one in unbooked.items())
     findings.compared.append(f"{counted(len(entries), 'credit')} in the ledger with the same replay")
     return findings
+
+
+class _Pending(Struct):
+    """What `compare_replay` has not matched yet, and the `credits` that it compares the ledger with."""
+
+    unmatched: set[bytes]
+    unpublished: dict[_Position, bytes]
+    credits: dict[_Position, bytes]
+    unbooked: dict[_Position, bytes]
+
+
+def _allow_divergence(source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending) -> list[str]:
+    """Accepts what an earlier release published on a newer Python in the place of the replay's events."""
+    if (found := find_divergence(source.journal, partition, source.read_topic(REJECTED))) is None:
+        return []
+    theirs = {_fingerprint(TOPIC_OF[type(event)], data): event for event, data in found.theirs}
+    if not (published := pending.unmatched & theirs.keys()):
+        return []
+    pending.unmatched -= published
+    incomplete = {event.journal.offset for one, event in theirs.items() if one not in published}
+    booked = set()
+    for event, data in found.theirs:
+        entry = ledger.entries.get(position := _position(event.journal))
+        if isinstance(event, CreditGranted) and entry is not None and entry["record"] == data.decode():
+            pending.credits[position] = data
+            booked.add(encode_without_digest(event))
+    for event, _ in found.ours:
+        if event.journal.offset not in incomplete:
+            pending.unpublished.pop(_position(event.journal), None)
+        if isinstance(event, CreditGranted) and encode_without_digest(event) in booked:
+            pending.unbooked.pop(_position(event.journal), None)
+    return [
+        f"{counted(len(published), 'event')} from {JOURNAL.name}/{partition}/{found.offset} on: they follow "
+        "from the journal as that Python read it. Nothing needs doing, unless a restated-credit is listed."
+    ]
+
+
+def _allow_restatements(
+    source: TopicSource, partition: int, ledger: _Ledger, pending: _Pending
+) -> Iterator[Difference]:
+    """Accepts the restatements that follow from the journal, and what a person has booked of those credits.
+    Yields a difference for each that nobody has decided on."""
+    records = source.read_topic(CREDITS)
+    genuine = (one for one in records if _fingerprint(CREDITS, one.value) not in pending.unmatched)
+    for event in find_restatements(source.journal, partition, genuine):
+        data = encode(event)
+        pending.unmatched.discard(_fingerprint(TOPIC_OF[type(event)], data))
+        if not isinstance(event, CreditGranted):
+            continue
+        if sha256(data).hexdigest() not in ledger.resolved_digests:
+            about = f"credit {event.credit}, {format_amount(event.total)} by the present rules"
+            yield Difference("restated-credit", f"restated-credit:{event.credit}", about)
+        pending.credits[_position(event.journal)] = data
+        for position, record in pending.credits.items():
+            if (credit := decode_credit(record)).credit != event.credit:
+                continue
+            if credit.revision and credit.journal.offset <= event.journal.offset:
+                pending.unbooked.pop(position, None)
+            elif entry := ledger.entries.get(position):  # the ledger has its own numbers and steps
+                credit = replace(credit, revision=entry["revision"], amount=Amount(entry["amount"]))
+                pending.credits[position] = encode(credit)
 
 
 def _describe_checkpoints(checked: Mapping[int, CheckedCheckpoints]) -> Findings:

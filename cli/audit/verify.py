@@ -129,6 +129,7 @@ def _print_scope(findings: Findings, known: int, all_stated: bool, as_json: bool
     ignored = [f"{counted(known, 'known difference')} ignored"] if known else []
     _print_list("Stated by a person or a program, not computed from probe results:", stated, err=as_json)
     print_late_facts(findings.late, None if all_stated else _LATEST_STATED, err=as_json)
+    _print_list("Written by an earlier release on a Python newer than 3.11:", findings.notes, err=as_json)
     _print_list("Compared:", [*findings.compared, *ignored], err=True)
     _print_list("Not compared:", findings.left_out, err=as_json)
 

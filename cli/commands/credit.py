@@ -38,6 +38,7 @@ _REVIEWS = {
     "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
+    "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",
 }
 
 _STATUSES = ("held", "open", "deducted", "claimable", "expired", "written-off")
@@ -370,9 +371,10 @@ def list_quarantine(as_json: bool) -> None:
 @app.command("resolve")
 @click.argument("id", type=click.IntRange(min=1))
 @click.option("--resolution", required=True, help="What was decided.")
-def resolve_quarantined_credit(id: int, resolution: str) -> None:
+@click.option("--book", is_flag=True, help="Book the total of a credit that new rules have restated.")
+def resolve_quarantined_credit(id: int, resolution: str, book: bool = False) -> None:
     """Record what was decided about a credit in quarantine."""
-    BILLING.call(RESOLVE_QUARANTINED, id, body={"resolution": resolution})
+    BILLING.call(RESOLVE_QUARANTINED, id, body={"resolution": resolution} | ({"book": True} if book else {}))
     click.echo(f"resolved: {id}")
 
 

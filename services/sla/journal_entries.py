@@ -18,7 +18,7 @@ from shared.tracing.context import Cause, add_trace_header, cause_of, new_trace
 
 SOURCE = "/garant/sla/journal"
 RULES = "rules"
-"""The header of an entry that says under which version of the rules it was recorded."""
+"""The header that says under which version of the rules an entry was recorded, or an event emitted."""
 CLOCK_ADVANCED = encode(ClockAdvanced())
 _TOPIC_BY_TYPE = {record.__name__: topic for topic in TOPICS for record in topic.records}
 

@@ -20,20 +20,25 @@ from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
 from services.sla import metrics, tracing
+from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.newer_python import acceptance_may_differ, find_restatements, is_of_earlier_rules
+from services.sla.journal_entries import RULES
 from services.sla.journal_writer import JournalWriter, WrittenPartition, now_ms
 from services.sla.partition_ownership import PartitionOwnership
+from services.sla.projections import rules_version
 from services.sla.projections.history import STATE_VERSION, History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.state_store import StateStore
 from shared.events import EmittedEvent
-from shared.events.codec import encode_state
+from shared.events.codec import encode, encode_state
+from shared.kafka.blocking_reader import read_topic, to_record
 from shared.kafka.cloudevents import Origin, origin_of, origin_scope, remember_origin, source_of
 from shared.kafka.ordered_producer import OutgoingRecord, append_by_key
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
-from shared.topics import JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
+from shared.topics import CREDITS, JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
 from shared.tracing.context import Cause, cause_of
 
 log = structlog.get_logger()
@@ -60,6 +65,7 @@ class SlaPartition:
         self.next_due = self.projection.next_due
         """When something happens by time alone (ms), as of the last publication: while the projection is at
         work in its thread, it cannot be asked."""
+        self.is_restated = False
 
     @property
     def position(self) -> int:
@@ -164,6 +170,8 @@ class SlaWorker:
             partition = self.partitions.get(record.partition)
             if partition is None or record.offset <= partition.position:
                 continue
+            if record.offset < partition.end and not partition.is_restated:
+                self._restate(applied, partition, record)
             emitted = partition.projection.apply(record.offset, record.value or b"")
             if (origin := origin_of(record.headers)) is not None:
                 source = source_of(record.headers)
@@ -179,11 +187,22 @@ class SlaWorker:
             partition.next_due = partition.projection.next_due
         return applied
 
+    def _restate(self, applied: AppliedEntries, partition: SlaPartition, entry: Any) -> None:
+        """Publishes restatements ahead of the first entry that an earlier release may have read otherwise,
+        so that billing holds a changed credit before it gets any of the new revisions."""
+        if acceptance_may_differ(entry.value or b"") and is_of_earlier_rules(to_record(entry).headers):
+            journal, credits = KafkaJournal(self._settings), read_topic(self._settings, CREDITS)
+            for event in (found := find_restatements(journal, entry.partition, credits)):
+                self._add_outgoing(applied, entry, cause_of(entry, JOURNAL.name), event, encode(event))
+            log.warning("sla.restated", partition=entry.partition, offset=entry.offset, events=len(found))
+            partition.is_restated = True
+
     def _add_outgoing(
         self, applied: AppliedEntries, entry: Any, cause: Cause, event: EmittedEvent, data: bytes
     ) -> None:
         origin = Origin(JOURNAL.name, entry.partition, event.journal.offset, event.journal.index)
         record = tracing.outgoing_event(event, data, SOURCE, cause, origin, entry.timestamp, applied.spans)
+        record.headers[RULES] = str(rules_version.RULES_VERSION)
         topic = self._settings.topic(TOPIC_OF[type(event)])
         applied.outgoing.setdefault(topic, []).append(record)
         metrics.count_event(event)

@@ -123,11 +123,13 @@ ACCESSES = (
             *(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS),
             *(JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA, SLA_STATE),
         ),
+        watches=(REJECTED,),
     ),
     Access(
         "portal",
         "the customers' pages, which explain credits by a replay",
         reads=(PROBE_RESULTS, JOURNAL, CREDITS, SLA_STATE),
+        watches=(REJECTED,),
     ),
     Access(
         "invoicing",

@@ -11,6 +11,8 @@ from msgspec import structs
 
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.settings import BillingSettings
+from shared.events.restatements import FIRST_RESTATED_INDEX
+from shared.money import Amount
 from shared.settings import SettingsInvalid
 from tests.billing.helper import ON_BOTH, Billing, credit, month_closed
 
@@ -382,3 +384,26 @@ def test_invoices_are_searched_newest_first_and_say_who_voided_them(http: TestCl
     assert (oldest["author"], oldest["voided_by"], oldest["replaced_by"]) == ("bruno", "anna", "2026-000003")
     for text, numbers in {"s_1": ["2026-000002"], "a-1": ["2026-000001", "2026-000003"], "%": []}.items():
         assert [one["number"] for one in http.get("/invoices", params={"search": text}).json()] == numbers
+
+
+@ON_BOTH
+def test_a_restated_credit_is_held_until_its_total_is_booked(http: TestClient, billing: Billing) -> None:
+    start(http)
+    first = credit("10.00")
+    billing.book(first)
+    position = structs.replace(first.journal, index=FIRST_RESTATED_INDEX)
+    restated = structs.replace(first, revision=0, amount=Amount(0), total=Amount(400), journal=position)
+    assert billing.book(restated) == "quarantined"
+    assert [one["review"] for one in http.get("/held").json()] == ["restated"]
+    [waiting] = http.get("/quarantine").json()
+    assert "its total is CHF 4.00, and the ledger has 10.00" in waiting["reason"]
+    path, body = f"/quarantine/{waiting['id']}/resolution", {"resolution": "agreed", "book": True}
+    assert [http.post(path, json=body).status_code for _ in range(2)] == [204, 404]
+    assert billing.book(restated) == "repeat"
+    assert [(one["open"], one["held"]) for one in http.get("/subscriptions/S-1/credits").json()] == [
+        ("4.00", False)
+    ]
+
+    assert billing.book(structs.replace(first, credit="S-1/uptime/other")) == "quarantined"
+    [waiting] = http.get("/quarantine").json()
+    assert "not a restated credit" in http.post(f"/quarantine/{waiting['id']}/resolution", json=body).text

@@ -583,6 +583,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: sla.rejected
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: subscription.events
         patternType: literal
       operations:
@@ -660,6 +668,14 @@ spec:
       resource:
         type: topic
         name: sla.projection.state
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.rejected
         patternType: literal
       operations:
       - Read

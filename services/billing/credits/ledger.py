@@ -14,6 +14,7 @@ from itertools import groupby
 from typing import Any, Literal
 
 from msgspec import Struct, ValidationError
+from msgspec.structs import replace
 from sqlalchemy import (
     ColumnElement,
     Connection,
@@ -34,10 +35,12 @@ from services.billing.credits.conditions import read_conditions
 from services.billing.credits.events import publish_all_approved, publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
-from services.billing.credits.quarantine import quarantine_credit
+from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
+from services.billing.credits.restated import RESTATED, find_restated, hold_restated
 from services.billing.credits.restored_events import book_restored_events
 from services.billing.credits.write_offs.amounts import plan_reversals
 from services.billing.credits.write_offs.entries import book_write_offs, find_written_off
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     MAX_IN_QUERY,
     claims,
@@ -46,6 +49,7 @@ from services.billing.tables import (
     ledger_entries,
     limit_checks,
     positions,
+    quarantine,
     releases,
     unbooked_events,
     write_offs,
@@ -53,7 +57,10 @@ from services.billing.tables import (
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.database.consumer_offsets import advance_offsets
+from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import Credit
+from shared.events.codec import decode_credit, encode
+from shared.events.restatements import encode_without_digest, is_restatement
 from shared.money import Amount
 from shared.runtime.failpoints import failpoint
 from shared.terms.credit_periods import split_credit_id
@@ -214,7 +221,7 @@ def book_credits(
 ) -> list[BookingResult]:
     """Books up to MAX_IN_QUERY credits in one transaction, and returns what became of each: the same as if
     they were booked one after another. The number of statements does not grow with theirs, except for those
-    that are quarantined, have restored events or reverse a write-off.
+    that are quarantined or restated, have restored events or reverse a write-off.
 
     A consumer's `offsets` are stored with the entries: by them a restore knows that a database has credits
     which Kafka lacks.
@@ -224,9 +231,15 @@ def book_credits(
         lock_bookings(connection, [one.credit.subscription for one in received])
         now = clock()
         restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
-        for is_restored, group in groupby(received, lambda one: one.credit.credit in restored):
-            if is_restored:
-                results += [_book_restored(connection, one, now, limits) for one in group]
+        singly = restored | {one.credit.credit for one in received if is_restatement(one.credit)}
+        singly.update(find_restated(connection, [one.credit for one in received]))
+        for is_single, group in groupby(received, lambda one: one.credit.credit in singly):
+            if is_single:
+                results += [
+                    hold_restated(connection, one.credit, one.content, one.origin, now)
+                    or _book_restored(connection, one, now, limits)
+                    for one in group
+                ]
             else:
                 outcomes, balances = _book(connection, list(group), now, limits)
                 publish_all_approved(connection, balances, lambda: now)
@@ -238,6 +251,33 @@ def book_credits(
         advance_offsets(connection, positions, offsets or {})
         failpoint("billing.credit.booking")
     return results
+
+
+def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> None:
+    """Resolves a restated credit in quarantine, and brings the ledger to its total with a further revision,
+    which no daily limit holds. Raises NotFound, InvalidRequest for any other credit, and Conflict."""
+    with write_transaction(engine) as connection:
+        if (row := connection.execute(select(quarantine).filter_by(id=id)).first()) is None:
+            raise NotFound(f"no credit {id} in quarantine; see `garant credit quarantine`")
+        if not row.reason.startswith(RESTATED):
+            raise InvalidRequest(f"{id} is not a restated credit, so it cannot be booked; leave out --book")
+        lock_bookings(connection, [row.subscription])
+        resolve_quarantined(connection, id, resolution, clock)
+        of_credit = quarantine.c.credit == row.credit, quarantine.c.reason.startswith(RESTATED)
+        if (newest := connection.scalar(select(func.max(quarantine.c.id)).where(*of_credit))) != id:
+            raise Conflict(f"{newest} has a later total of {row.credit}; resolve {id} without --book")
+        credit, now = decode_credit(row.record.encode()), clock()
+        entries = _read_entries_by_credit(connection, [credit])[row.subscription, row.credit]
+        credit = replace(
+            credit,
+            revision=max((one.revision or 0 for one in entries), default=0) + 1,
+            amount=Amount(credit.total - sum(one.amount for one in entries if one.kind == "credit")),
+        )
+        limits = CreditLimits(None, None, accepted_terms(connection).zone)
+        received = ReceivedCredit(credit, encode(credit), row.origin)
+        if _book_restored(connection, received, now, limits) == "quarantined":
+            raise Conflict(f"{row.credit} contradicts the ledger in more than its total; run `garant verify`")
+        reverse_write_offs(connection, row.subscription, now)
 
 
 def _book_restored(
@@ -268,7 +308,7 @@ def _book(
         credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
         earlier = [records[key] for key in keys if key in records]
         of_credit = entries[credit.subscription, credit.credit]
-        if content in earlier:
+        if content in earlier or any(_is_same_revision(credit, record) for record in earlier):
             results.append("repeat")
         elif reason := _OTHER_CONTENT if earlier else _find_contradiction(credit, of_credit):
             quarantine_credit(connection, credit, content, reason, one.origin, now)
@@ -303,6 +343,11 @@ def reverse_write_offs(connection: Connection, subscription: str, now: Instant) 
     that does this, or the customer would seem to owe the difference."""
     balances = compute_balances(read_entries(connection, subscription))
     book_write_offs(connection, plan_reversals(balances), now)
+
+
+def _is_same_revision(credit: Credit, record: str) -> bool:
+    """After a change of the rules, a credit that stays the same may come again with another digest."""
+    return encode_without_digest(decode_credit(record.encode())) == encode_without_digest(credit)
 
 
 def _position(credit: Credit) -> _Key:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from datetime import date
+from itertools import groupby
 from typing import Any
 
 from msgspec import json, structs
@@ -17,6 +18,7 @@ from shared.calendar import month_of, quarter_name
 from shared.database import upsert_all
 from shared.events import MonthClosed
 from shared.events.codec import Undecodable, decode_emitted_event
+from shared.events.restatements import is_restatement
 from shared.events.sla import QuarterFigures
 from shared.terms.rules import excluded_is_up, left_out_ms, measured_time
 
@@ -37,19 +39,20 @@ def put_closed_months(
     connection: Connection, closed: Iterable[MonthClosed], credits_partition: str, credits_offset: int
 ) -> None:
     """Stores the latest figures of each month. Its credits are booked once billing has read
-    `credits_partition` up to `credits_offset`."""
-    rows = [
-        values_of(event, closed_months)
-        | {
-            "month": date.fromisoformat(f"{event.month}-01"),
-            "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies the terms
-            "quarter": event.quarter and json.encode(event.quarter).decode(),
-            "credits_partition": credits_partition,
-            "credits_offset": credits_offset,
-        }
-        for event in closed
-    ]
-    upsert_all(connection, closed_months, rows, rising="revision")
+    `credits_partition` up to `credits_offset`. A restatement replaces any revision."""
+    for is_restated, group in groupby(closed, is_restatement):
+        rows = [
+            values_of(event, closed_months)
+            | {
+                "month": date.fromisoformat(f"{event.month}-01"),
+                "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies terms
+                "quarter": event.quarter and json.encode(event.quarter).decode(),
+                "credits_partition": credits_partition,
+                "credits_offset": credits_offset,
+            }
+            for event in group
+        ]
+        upsert_all(connection, closed_months, rows, rising=None if is_restated else "revision")
 
 
 _month = closed_months.c

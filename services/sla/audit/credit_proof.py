@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from msgspec.structs import replace
 
-from services.sla.audit.credit_revisions import UnknownCredit, find_revisions, replay_records
-from services.sla.audit.explanation import Explanation
+from services.sla.audit.credit_revisions import (
+    CreditRevision,
+    ReplayedCredit,
+    UnknownCredit,
+    find_revisions,
+    replay_credit,
+    replay_records,
+)
+from services.sla.audit.explanation import CreditNotInJournal, Explanation
 from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.newer_python import find_divergence
 from services.sla.audit.present_explanation import explain_present
 from services.sla.audit.ungranted_credit import find_ungranted
 from services.sla.checkpoints import store
@@ -16,8 +25,13 @@ from services.sla.checkpoints.check import CheckedCheckpoints, check_checkpoints
 from services.sla.checkpoints.replay import replay_from_checkpoints
 from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.history import History
+from shared.events import CreditGranted
+from shared.events.restatements import encode_without_digest
+from shared.kafka.blocking_reader import read_topic
 from shared.kafka.permissions import PermissionMissing
+from shared.money import format_amount
 from shared.settings import KafkaSettings
+from shared.topics import REJECTED
 
 
 def prove_credit(
@@ -44,8 +58,52 @@ def prove_credit(
     with check_checkpoints(settings, history) as check:
         records = KafkaJournal(settings).read_partition(last.partition)
         replay = replay_records(records, revisions, history, check.applied)
-    found = explain_present(settings, revisions, replay)
+    found = explain_divergence(settings, revisions, replay) or explain_present(settings, revisions, replay)
     return replace(found, replay_notes=(*notes, *found.replay_notes, *_describe(check.result)))
+
+
+def explain_divergence(
+    settings: KafkaSettings, revisions: Sequence[CreditRevision], replay: ReplayedCredit
+) -> Explanation | None:
+    """Explains a credit by the present rules, if its revisions differ from `replay` only because an earlier
+    release ran on a newer Python. Raises CreditNotInJournal if those rules do not grant it."""
+    last, published = revisions[-1].credit, [one.data for one in revisions]
+    if replay.revisions == published:
+        return None
+    found = None
+    with suppress(PermissionMissing):  # for sla.rejected
+        found = find_divergence(
+            KafkaJournal(settings), last.journal.partition, read_topic(settings, REJECTED)
+        )
+    if found is None:
+        return None
+    theirs, ours = (
+        {data: one for one, data in side if isinstance(one, CreditGranted) and one.credit == last.credit}
+        for side in (found.theirs, found.ours)
+    )
+    if theirs.keys().isdisjoint(published):
+        return None
+    valid = ours | {one.data: one.credit for one in revisions if one.data not in theirs}
+    in_order = sorted(map(CreditRevision, valid.values(), valid), key=lambda one: one.credit.revision)
+    note = (
+        "An earlier release wrote this history on a Python newer than 3.11, which read journal entry "
+        f"{found.offset} differently. "
+    )
+    is_same = [*map(encode_without_digest, theirs.values())] == [*map(encode_without_digest, ours.values())]
+    if is_same:
+        note += "Only the digests of this credit differ, and there is nothing to do."
+    else:
+        note += (
+            f"It led to a total of {last.currency} {format_amount([*theirs.values()][-1].total)}; the "
+            f"present rules lead to {format_amount(in_order[-1].credit.total if in_order else 0)}. Once "
+            "the SLA service is upgraded, decide which is paid: `garant credit quarantine`."
+        )
+    if not in_order:
+        raise CreditNotInJournal(note)
+    explanation = explain_present(settings, in_order, replay_credit(settings, in_order))
+    if not explanation.replay_agrees:
+        return None
+    return replace(explanation, replay_agrees=is_same or ours.keys() <= set(published), newer_python=note)
 
 
 def explain_from_checkpoints(settings: KafkaSettings, credit: str, account: str | None = None) -> Explanation:

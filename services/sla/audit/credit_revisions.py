@@ -29,6 +29,7 @@ from shared.events.codec import (
     decode_entry_with_event,
     decode_event,
 )
+from shared.events.restatements import is_restatement
 from shared.kafka.blocking_reader import OffsetLookup, Record, read_topic
 from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
@@ -113,7 +114,7 @@ def revisions_in(
             credit = decode_credit(data)
         except Undecodable:
             continue
-        if account not in (None, credit.account):
+        if account not in (None, credit.account) or is_restatement(credit):
             continue
         if names is not None:
             names[credit.credit] = None

@@ -143,6 +143,8 @@ class Explanation(Struct, frozen=True):
     """The downtime in maintenance that counts because the limit was used up."""
     as_granted: dict[str, Any] = {}
     """The values in the last revision's calculation that history has changed since, for the same amount."""
+    newer_python: str = ""
+    """What differs, and how to go on, if an earlier release published other revisions on a newer Python."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:

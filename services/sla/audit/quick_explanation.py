@@ -13,7 +13,7 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.credit_proof import explain_from_checkpoints
+from services.sla.audit.credit_proof import explain_divergence, explain_from_checkpoints
 from services.sla.audit.credit_revisions import (
     CreditRevision,
     EventFinder,
@@ -60,6 +60,8 @@ class Proof(Struct, frozen=True):
     agrees: bool
     entries: int
     late_facts: tuple[LateFact, ...] = ()
+    explanation: Explanation | None = None
+    """Replaces that from the snapshot, where an earlier release published other revisions."""
 
 
 def explain_progressively(
@@ -119,14 +121,15 @@ def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
         replayed_entries=proof.entries,
         late_facts=proof.late_facts,
     )
-    return replace(explained, explanation=proved)
+    return replace(explained, explanation=proof.explanation or proved)
 
 
 def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterator[Proof]:
     revisions = find_revisions(settings, credit, account=account)
     replay = replay_credit(settings, revisions)
     agrees = replay.revisions == [revision.data for revision in revisions]
-    yield Proof(agrees, replay.entries, explain_credit(revisions, replay).late_facts if agrees else ())
+    late_facts = explain_credit(revisions, replay).late_facts if agrees else ()
+    yield Proof(agrees, replay.entries, late_facts, explain_divergence(settings, revisions, replay))
 
 
 def explain_from_snapshot(

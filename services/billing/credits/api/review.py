@@ -15,6 +15,7 @@ from services.billing.credits.holds.release import (
     list_held_credits,
     release_credits,
 )
+from services.billing.credits.ledger import book_quarantined
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.runtime.change_cache import ChangeCache
@@ -79,8 +80,11 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     @routes.post("/quarantine/{id}/resolution", status_code=204)
     def resolve(id: QuarantineId, body: ResolveQuarantined) -> Response:
         """Records the decision on a credit in quarantine."""
-        with write_transaction(engine) as connection:
-            resolve_quarantined(connection, id, body.resolution, clock)
+        if body.book:
+            book_quarantined(engine, id, body.resolution, clock)
+        else:
+            with write_transaction(engine) as connection:
+                resolve_quarantined(connection, id, body.resolution, clock)
         return Response(status_code=204)
 
     return routes

@@ -41,7 +41,8 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     )
     last = {row.credit: row for row in connection.execute(revisions.order_by(c.revision))}.values()
     reasons = find_review_reasons(connection, [decode_credit(row.record.encode()) for row in last])
-    changed = {row: reason for row, reason in zip(last, reasons, strict=True) if reason != row.reason}
+    found = zip(last, reasons, strict=True)
+    changed = {row: reason for row, reason in found if row.reason not in (reason, "restated")}
     if not changed:
         return
     connection.execute(

@@ -88,6 +88,7 @@ class ResolveQuarantined(RequestBody):
     """What was decided on a credit in quarantine."""
 
     resolution: Reason
+    book: bool = Field(default=False, description="Book the total of a credit that was restated")
 
 
 class DeclineCredits(RequestBody):

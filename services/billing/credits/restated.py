@@ -1,0 +1,55 @@
+"""Credits that the SLA service has restated, because its rules no longer lead to the booked revisions.
+
+The restatement waits in quarantine for a person, and so does every later revision: the ledger numbers them
+differently. Meanwhile what is booked of the credit is held.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Literal
+
+from sqlalchemy import Connection, select
+
+from services.billing.credits.quarantine import quarantine_credit
+from services.billing.tables import credit_reviews, ledger_entries, quarantine
+from shared.database import upsert_all
+from shared.events import Credit
+from shared.events.codec import decode_credit
+from shared.events.restatements import is_restatement
+from shared.money import format_amount
+from shared.time import Instant
+
+RESTATED = "the rules have changed"
+"""How the reason for such a quarantine begins."""
+
+
+def find_restated(connection: Connection, credits: Sequence[Credit]) -> dict[str, int]:
+    """By id, the journal offset up to which each of the credits was restated before, if it was."""
+    c = quarantine.c
+    query = select(c.record).where(c.revision == 0, c.credit.in_({one.credit for one in credits}))
+    found = (decode_credit(record.encode()) for record in connection.scalars(query.order_by(c.id)))
+    return {one.credit: one.journal.offset for one in found if is_restatement(one)}
+
+
+def hold_restated(
+    connection: Connection, credit: Credit, record: str, origin: str, now: Instant
+) -> Literal["repeat", "quarantined"] | None:
+    """Handles a restatement, or a revision of a restated credit. Returns None for any other credit."""
+    if not is_restatement(credit):
+        if (through := find_restated(connection, [credit]).get(credit.credit)) is None:
+            return None
+        if credit.journal.offset <= through:  # the restatement includes it
+            return "repeat"
+    if connection.scalar(select(quarantine.c.id).filter_by(credit=credit.credit, record=record)):
+        return "repeat"
+    c = ledger_entries.c
+    booked = select(c.sequence, c.total).filter_by(subscription=credit.subscription, credit=credit.credit)
+    last = connection.execute(booked.filter_by(kind="credit").order_by(c.revision.desc())).first()
+    upsert_all(connection, credit_reviews, [{"entry": last.sequence, "reason": "restated"}] if last else [])
+    reason = (
+        f"{RESTATED}: its total is {credit.currency} {format_amount(credit.total)}, and the ledger has "
+        f"{format_amount(last.total if last else 0)}; `garant credit resolve ID --book` books the difference"
+    )
+    quarantine_credit(connection, credit, record, reason, origin, now)
+    return "quarantined"
