@@ -13,9 +13,11 @@ from msgspec import Raw
 from cli.audit.late_facts import HEADING, describe_late_facts
 from cli.audit.replay import late_facts_of_file
 from cli.commands.output import one_line, print_json
-from services.sla.audit.evidence.comparison import describe_figure, find_changes, find_revised
+from services.sla.audit.evidence.comparison import compare_files, describe_figure, find_revised
+from services.sla.audit.evidence.other_versions import explain_by_versions
 from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
 from services.sla.audit.format_values import format_local_time
+from shared.calendar import tzdata_version
 from shared.contracts.status.late_facts import LateFact
 from shared.errors import OperatorError
 from shared.events.codec import encode
@@ -48,9 +50,9 @@ def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bo
     recorded late and what that cost. Without --since, FILE may also be a statement or its signed list.
 
     Exit status 1 if a signature is bad or missing, or something is gone or changed; 2 if the files cannot be
-    read or compared.
+    read or compared, as when other versions of Garant or tzdata can explain what differs.
     """
-    keys, files, changes = [], {}, {}
+    keys, files, changes, doubts = [], {}, {}, {}
     for name in key_files:
         with _exit_on_error(name, as_json):
             keys += read_public_keys(" ".join(decode_text(Path(name).read_bytes()).split()))
@@ -58,22 +60,29 @@ def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bo
         with _exit_on_error(name, as_json):
             files[name] = read_signed_file(Path(name).read_bytes(), keys)
             if name in since:
-                changes[name] = find_changes(files[name], files[file])
+                found = compare_files(files[name], files[file])
+                changes[name] = [one.text for one in found]
+                doubts[name] = explain_by_versions(files[name], files[file], found) if found else None
+    if files[file].lines and (version := files[file].figures.tzdata) not in (None, tzdata_version()):
+        advice = f"Its figures may differ here; to get the vendor's, run `pip install tzdata=={version}`."
+        click.echo(one_line(f"warning: {file} was made with tzdata {version}. {advice}"), err=True)
     late = late_facts_of_file(map(encode, files[file].lines))
     new = {name: _new_since(files[name], late) for name in changes}
-    is_intact = not any(changes.values())
+    is_rewritten = any(found and not doubts[name] for name, found in changes.items())
+    is_intact = False if is_rewritten else None if any(doubts.values()) else True
     if as_json:
         report = {"intact": is_intact} | _as_json(file, files[file], late)
         earlier = [
             _as_json(name, files[name], new[name])
             | {"changes": changes[name], "revised": find_revised(files[name], files[file])}
+            | {"undecided": doubts[name]}
             for name in changes
         ]
         click.echo(encode(report | {"since": earlier}))
     else:
-        for line in _describe(files, file, changes, late, new):
+        for line in _describe(files, file, changes, doubts, late, new):
             click.echo(one_line(line))
-    raise SystemExit(0 if is_intact else 1)
+    raise SystemExit(0 if is_intact else 1 if is_rewritten else 2)
 
 
 @contextmanager
@@ -112,6 +121,7 @@ def _describe(
     files: dict[str, SignedFile],
     file: str,
     changes: dict[str, list[str]],
+    doubts: dict[str, str | None],
     late: list[LateFact],
     new: dict[str, list[LateFact]],
 ) -> Iterator[str]:
@@ -126,7 +136,9 @@ def _describe(
         return
     yield ""
     for name, found in changes.items():
-        if found:
+        if doubts[name]:
+            yield f"This differs from {name}, and other versions may be the cause. {doubts[name]}"
+        elif found:
             yield f"History was REWRITTEN since {name}:"
         elif found := find_revised(files[name], files[file]):
             yield f"The history of {name} is intact, but later entries have changed its results:"

@@ -13,7 +13,8 @@ from services.sla.projections.findings import findings_since
 from services.sla.projections.history import History
 from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import month_name
-from shared.calendar import quarter_name
+from services.sla.projections.rules_version import RULES_VERSION
+from shared.calendar import quarter_name, tzdata_version
 from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
 from shared.terms.credit_periods import is_credit_promised, is_for_month
 
@@ -37,6 +38,8 @@ def list_month(
         outages=[one for view in views for one in _outages(view, month, through)],
         verdicts=[one for view in views for one in _verdicts(view, month)],
         credits=[one for view in views for one in _credits(view, month)],
+        rules=RULES_VERSION,
+        tzdata=tzdata_version(),
     )
 
 

@@ -54,3 +54,6 @@ class MonthlyList(Figures):
     outages: list[SignedOutage]
     verdicts: list[SignedVerdict]
     credits: list[SignedCredit]
+    rules: int | None = None
+    tzdata: str | None = None
+    """The versions of the rules and of the time zones that the figures follow; None up to release 0.3.0."""

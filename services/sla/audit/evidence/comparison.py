@@ -9,6 +9,7 @@ import re
 from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from msgspec import Raw
 from msgspec.structs import replace
@@ -41,9 +42,23 @@ _WIDENING = (
 """These can give an account more targets or time, terms by their time zone. Old lines come in with them."""
 
 
+class Change(NamedTuple):
+    """A sentence about a line or a figure; `subject` is None where nothing could excuse the change."""
+
+    text: str
+    subject: ReplayLine | SignedOutage | SignedVerdict | SignedCredit | None = None
+    lost_ms: int = 0
+    """The downtime that an outage has lost, other than to maintenance that follows local time."""
+
+
 def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
-    """A sentence for each thing that is gone or changed. Raises OperatorError, which calls `earlier` "it", if
-    the files cannot be compared."""
+    """A sentence for each thing that is gone or changed. Raises like `compare_files`."""
+    return [one.text for one in compare_files(earlier, later)]
+
+
+def compare_files(earlier: SignedFile, later: SignedFile) -> list[Change]:
+    """All that is gone or changed. Raises OperatorError, which calls `earlier` "it", if the files cannot be
+    compared."""
     signed = earlier.figures
     if later.history is None:
         raise OperatorError("It can be compared only with an evidence file. Give one as FILE.")
@@ -62,12 +77,13 @@ def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
         or line is clock  # held lines change nothing
     ]
     lines = _changed_lines(earlier, later) if earlier.lines else ()
-    return [*min(candidates, key=len), *lines, *_false_probes(signed, later, projection.history)]
+    return [*min(candidates, key=len), *lines, *map(Change, _false_probes(signed, later, projection.history))]
 
 
 def find_revised(earlier: SignedFile, later: SignedFile) -> list[str]:
     """A sentence for each signed figure that no longer stands at the end of the later file."""
-    return list(_changed_figures(earlier.figures, later.history, later.history)) if later.history else []
+    changes = _changed_figures(earlier.figures, later.history, later.history) if later.history else ()
+    return [one.text for one in changes]
 
 
 def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iterator[str]:
@@ -89,24 +105,30 @@ def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iter
             yield f"Passed off as measured: {_describe_line(line, signed.zone)} (line {number})."
 
 
-def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterator[str]:
+def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterator[Change]:
     # A file keeps few observations: the one that covers an ongoing outage may have been recorded later.
     timelines = {
         name: replace(one, through=now.targets[name].observed_until) for name, one in then.targets.items()
     }
     for outage in signed.outages:
-        down_ms = 0
+        down_ms = excluded_ms = 0
         if subscription := then.subscriptions.get(outage.subscription):
             view = SubscriptionView(subscription, timelines, then.terms.as_promised())
             spans = availability_between(view, outage.starts_at, outage.ends_at)
             down_ms = sum(end - start for start, end, state in spans if state is Availability.DOWN)
+            if view.uses.windows or view.uses.maintenance_limit:
+                excluded_ms = sum(
+                    end - start for start, end, state in spans if state is Availability.EXCLUDED_DOWN
+                )
         if down_ms < outage.down_ms:
-            yield _change(outage, f"{format_duration(down_ms)} down" if down_ms else None, signed.zone)
+            text = _change(outage, f"{format_duration(down_ms)} down" if down_ms else None, signed.zone)
+            yield Change(text, outage, outage.down_ms - down_ms - excluded_ms)
     replayed = list_month(signed.account, [(then, then.subscriptions)], None)
     values = dict(describe_figure(one, signed.zone) for one in replayed.verdicts + replayed.credits)
     for figure in signed.verdicts + signed.credits:
         if figure not in replayed.verdicts + replayed.credits:
-            yield _change(figure, values.get(describe_figure(figure, signed.zone)[0]), signed.zone)
+            text = _change(figure, values.get(describe_figure(figure, signed.zone)[0]), signed.zone)
+            yield Change(text, figure)
 
 
 def _change(signed: SignedOutage | SignedVerdict | SignedCredit, now: str | None, zone: str) -> str:
@@ -127,7 +149,7 @@ def describe_figure(figure: SignedOutage | SignedVerdict | SignedCredit, zone: s
     return f"uptime of {figure.subscription} in {figure.period}", f"{uptime} ({down}{verdict})"
 
 
-def _changed_lines(earlier: SignedFile, later: SignedFile) -> Iterator[str]:
+def _changed_lines(earlier: SignedFile, later: SignedFile) -> Iterator[Change]:
     through, zone = earlier.figures.through, earlier.figures.zone
     unmatched: dict[int, events.Event] = {}
     numbers = defaultdict[bytes, deque[int]](deque)
@@ -138,21 +160,21 @@ def _changed_lines(earlier: SignedFile, later: SignedFile) -> Iterator[str]:
     for number, event, key in _facts(earlier.lines):
         what = f"{_describe_line(earlier.lines[number], zone)} (line {number + 1} of the earlier file)"
         if not numbers[key]:
-            yield f"Missing or changed: {what}."
+            yield Change(f"Missing or changed: {what}.", earlier.lines[number])
             continue
         found = next((one for one in numbers[key] if one >= previous), numbers[key][0])
         numbers[key].remove(found)
         if found < previous:
-            yield f"Moved: {what}."
+            yield Change(f"Moved: {what}.")
         previous, kept = found, unmatched.pop(found)
         if kept != event and not _only_adds_plans(earlier.lines[number], kept):
-            yield f"Missing or changed: a plan in {what}."
+            yield Change(f"Missing or changed: a plan in {what}.")
     is_widened = any(isinstance(event, _WIDENING) for event in unmatched.values())
     for number, event in unmatched.items():
         may_come_in = hasattr(event, "target") or _only_adds_plans(later.lines[number - 1], event)
         if later.lines[number].recorded_at < through and not (is_widened and may_come_in):
             what = _describe_line(later.lines[number], zone)
-            yield f"Inserted with an old date: {what} (line {number + 1})."
+            yield Change(f"Inserted with an old date: {what} (line {number + 1}).", later.lines[number])
 
 
 def _only_adds_plans(line: ReplayLine, new: events.Event) -> bool:

@@ -21,8 +21,10 @@ from services.sla.audit.evidence.target_lines import target_lines
 from services.sla.audit.journal import Journal, KafkaJournal
 from services.sla.audit.worker_processes import run_tasks
 from services.sla.projections.history import History
+from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.projections.sla_projection import SlaProjection
 from shared import events
+from shared.calendar import tzdata_version
 from shared.errors import OperatorError
 from shared.events.codec import decode_line, encode, encode_entry
 from shared.events.count_batches import batch_counts
@@ -57,6 +59,8 @@ class _FileLine(Struct, frozen=True, omit_defaults=True):
     recorded_at: Instant
     event: Raw
     stated: bool | None = None
+    rules: int | None = None
+    tzdata: str | None = None
 
 
 def make_evidence(journal: Journal, account: str) -> Evidence:
@@ -80,8 +84,8 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
     ]
     lines.sort(key=lambda line: line[:2])
     through = Instant(max(part.history.recorded_at for part in parts))
-    lines.append(Line(through, own.history.position, events.ClockAdvanced()))
-    content = b"".join(map(_encode_line, _with_own_batches(lines)))
+    last = _FileLine(through, Raw(encode(events.ClockAdvanced())), None, RULES_VERSION, tzdata_version())
+    content = b"".join(map(_encode_line, _with_own_batches(lines))) + encode(last) + b"\n"
     replayed = _replay(content)
     if different := differences(true, replayed):
         raise EvidenceDiffers(

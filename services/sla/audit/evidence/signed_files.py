@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 from io import BytesIO
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-from msgspec import Struct
+from msgspec import Struct, json
+from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from services.sla.figures.monthly_list import list_month
@@ -30,6 +31,13 @@ class SignedFile(Struct, frozen=True):
     history: History | None = None
 
 
+class _Versions(Struct):
+    """What the last line of an evidence file names beside its event."""
+
+    rules: int | None = None
+    tzdata: str | None = None
+
+
 def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFile:
     """Raises BadSignature, and TextUnreadable or OperatorError if the file cannot be read."""
     text = decode_text(_attached_list(data) if data.startswith(b"%PDF-") else data)
@@ -42,15 +50,18 @@ def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFil
         if content.startswith(b'{"type":"MonthlyList"'):
             return SignedFile(key, MonthlyList.model_validate_json(content))
         lines = [decode_line(row) for row in content.splitlines()]
+        versions = json.decode(content.splitlines()[-1], type=_Versions) if lines else _Versions()
         history = apply_lines(SlaProjection(History()), lines)
         accounts = {one.account for one in history.subscriptions.values()}
         [account] = accounts | {one.account for one in history.tickets.values()}
     except ValueError as error:
         raise OperatorError(
             f"Its signature is good, but its content is not valid ({error}). Install the version of Garant "
-            "that your vendor runs. If that does not help, ask the vendor to explain the file."
+            "that your vendor runs, and the tzdata that the file's last line names. If that does not help, "
+            "ask the vendor to explain the file."
         ) from None
-    return SignedFile(key, list_month(account, [(history, history.subscriptions)], None), lines, history)
+    figures = list_month(account, [(history, history.subscriptions)], None)
+    return SignedFile(key, figures.model_copy(update=asdict(versions)), lines, history)
 
 
 def apply_lines(projection: SlaProjection, lines: Iterable[ReplayLine]) -> History:
