@@ -25,6 +25,7 @@ from shared import events
 from shared.calendar import local_date
 from shared.contracts.status.late_facts import FieldChange
 from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
+from shared.events.count_batches import batch_counts
 from shared.events.terms import terms_event
 from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
@@ -292,7 +293,7 @@ def test_timely_counts_that_erase_a_measured_outage_are_marked():
     [fact] = late(counted_outage(failed=0))
     assert effects([fact]) == [("requests", "2026-11", 12, 0, "1.64", "0.00")]
     assert word_late_fact(fact, "en", "UTC").what.startswith(
-        "Count of requests that overrules a measured outage"
+        "Count of requests that overrules measured downtime"
     )
     assert effects(late(counted_outage(failed=50))) == [("requests", "2026-11", 12, 6, "1.64", "0.82")]
 
@@ -310,6 +311,37 @@ def test_a_count_that_reaches_into_the_future_is_marked_with_the_outages_that_it
         shown = CliRunner().invoke(app, ["replay", "-", option], input=file).output
         assert "Count of requests that ends in the future, from 9 Nov 2026, 12:00" in shown
         assert "Credit CHF 0.00 instead of CHF 1.64." in shown
+
+
+@pytest.mark.parametrize(
+    ("failed", "total", "is_marked"), [(0, 1, True), (0, 0, True), (5, 10, False), (9, 10, False)]
+)
+def test_a_timely_count_is_marked_if_it_lowers_an_earlier_one(failed, total, is_marked):
+    story = begun(BY_REQUESTS).at("2026-11-10 09:02")
+    count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 09:00"), 10, 5)
+    story.record(count, replace(count, failed=failed, total=total))
+    assert worded(finish(story)) == [("requests", "No downtime instead of 30 min.")] * is_marked
+
+
+def test_a_backfill_is_one_mark_in_any_order():
+    story, start = finish(begun(BY_REQUESTS)).at(LATER), instant(OUTAGE[0])
+    hours = [(instant(start + hour * HOUR), instant(start + (hour + 1) * HOUR)) for hour in (3, 2, 0, 1)]
+    story.record(*batch_counts([events.RequestsCounted("app", *hour, 1, 1) for hour in hours]))
+    assert effects(late(story)) == [("requests", "2026-11", 0, 4, "0.00", "0.55")]
+
+
+@pytest.mark.parametrize("ends_on", [None, "2026-12-01", "2027-06-01"])
+def test_an_end_that_is_withdrawn_or_postponed_afterwards_is_marked(ends_on):
+    story = begun()
+    story.record(cancelled("2026-11-12"))
+    finish(story, ("2026-11-10 08:00", "2026-11-10 10:00")).at(LATER).record(cancelled(ends_on))
+    story.at("2027-01-20 08:00").record(state(story.now, "down"))
+    story.at("2027-01-20 20:00").record(state(story.now, "up"))
+    [fact] = late(story)
+    assert effects([fact]) == [("end", "2026-11", 2, 2, "3.29", "0.00")]
+    assert "subscription’s end on 12 Nov 2026" in " ".join(
+        word_late_fact(fact, "en", "Europe/Zurich").what.split()
+    )
 
 
 def test_a_correction_and_a_count_cannot_cover_for_each_other():
@@ -370,6 +402,19 @@ def test_closing_an_unanswered_ticket_is_marked_with_the_credit_that_it_stopped(
     assert word_late_fact(late(story)[0], "en", "UTC").what.startswith("Closing of an unanswered ticket")
 
 
+def test_a_move_to_another_subscription_does_not_hide_a_lowering():
+    story, received = begun().at("2026-11-10 09:00"), instant("2026-11-10 09:00")
+    story.record(started("S-2"), events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", received))
+    story.at("2026-11-10 09:30").record(
+        SEVERITY("A-1", "T-1", "limited", instant(story.now)),
+        events.TicketOpened("A-1", "S-2", "T-2", "limited", "bug", received),
+        events.TicketWithdrawn("A-1", "T-1", received),
+    )
+    story.at("2026-11-10 12:00").record(RESPONSE("A-1", "T-2", instant(story.now)))
+    found = [(one.detail, one.ticket, one.missed_before, one.missed_after) for one in late(story)]
+    assert found == [("lowering", "T-2", True, False)]
+
+
 TERMINATING = replace(TERMS.uptime, termination=(Termination(1, 1),))
 BY_CLAIM = replace(TERMS.credits, claim=Claim(30))
 
@@ -410,9 +455,10 @@ def test_a_backdated_plan_is_marked_with_the_rights_and_conditions_that_it_chang
     assert len({word_late_fact(fact, language, "UTC").effect for language in LANGUAGES}) == len(LANGUAGES)
 
 
-def test_a_price_from_today_on_is_not_marked_for_raising_the_quota():
-    story = begun().at("2026-11-09 14:00")
-    story.record(changed("2026-11-09", price="5000.00"))
+@pytest.mark.parametrize(("day", "price"), [("2026-11-09", "5000.00"), ("2027-11-01", "600.00")])
+def test_a_price_from_today_on_is_not_marked_for_the_quota(day, price):
+    story = begun().at(f"{day} 14:00")
+    story.record(changed(day, price=price))
     assert late(story) == []
 
 

@@ -58,6 +58,12 @@ NO_RESULTS = {
 }
 
 
+def read_entries(random_history, seed):
+    lines = [json.dumps(line).encode() for line in random_history(seed)]
+    entries = map(decode_entry_with_event, journal_entries(lines))
+    return [replace(one, source=None) for one in entries if one]
+
+
 def replay(entries):
     """Returns the history, the last value of each result by its subject, and the facts."""
     projection, facts, results = SlaProjection(History()), Facts(), {}
@@ -137,9 +143,7 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
     tried, changed = set(), set()
     for random_history, seeds in SEEDS.items():
         for seed in seeds:
-            lines = [json.dumps(line).encode() for line in random_history(seed)]
-            entries = [one for one in map(decode_entry_with_event, journal_entries(lines)) if one]
-            entries = [replace(one, source=None) for one in entries]
+            entries = read_entries(random_history, seed)
             zone = replay(one for one in entries if isinstance(one.event, events.TermsPublished))[
                 0
             ].terms.zone
@@ -162,3 +166,28 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
         "resolution",
         "quota_minutes",
     }
+
+
+@pytest.mark.slow
+def test_no_event_restates_a_closed_month_without_a_late_fact():
+    """An event can reach back without stating a past time, as the withdrawal of a cancellation does."""
+    restated = 0
+    for random_history in history, plan_history:
+        for seed in SEEDS[random_history]:
+            entries = read_entries(random_history, seed)
+            for index, entry in enumerate(entries):
+                if isinstance(entry.event, NEVER_LATE) or make_timely(entry, "UTC"):
+                    continue
+                absent = replace(entry, event=events.ClockAdvanced())
+                (true, results, facts), (_, without, _) = (
+                    replay([*entries[:index], one]) for one in (entry, absent)
+                )
+                for key in {*results, *without}:
+                    if key[0] == "month" and key[2] != "MonthClosed" and results.get(key) != without.get(key):
+                        restated += 1
+                        assert any(shows(one, *key) for one in find_late_facts(facts, true)), (
+                            seed,
+                            entry.event,
+                            key,
+                        )
+    assert restated

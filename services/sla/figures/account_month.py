@@ -74,10 +74,10 @@ def read_account_month(replica: JournalReplica, account: str, month: date | None
         responses = [
             one for history, ids in owned for one in _responses(history, journal, ids.tickets, month)
         ]
-        late = [  # a credit that a move took back still needs its explanation
+        late = [
             one
             for one in replica.late_facts(account)
-            if one.credits or not one.ticket or not journal.has_moved(account, one.ticket)
+            if not one.ticket or not journal.has_moved(account, one.ticket)
         ]
         return AccountMonth(
             account=account,

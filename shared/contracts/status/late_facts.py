@@ -59,8 +59,8 @@ class LateFact:
     changes: tuple[FieldChange, ...] = ()
     """What it did to all other results. A quota year belongs to the month in which it began."""
     detail: str = ""
-    """Narrows `kind`: a count that is `overruling` an outage or ends in the `future`, the `lowering` of a
-    severity, the closing of an `unanswered` ticket, or `work` on one."""
+    """Narrows `kind`: a count that is `overruling` measured downtime or ends in the `future`, the `lowering`
+    of a severity, the closing of an `unanswered` ticket, `work` on one, or the `extension` of a past end."""
 
 
 def for_customer(fact: LateFact) -> LateFact:

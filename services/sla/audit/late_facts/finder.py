@@ -8,6 +8,8 @@ from functools import cache
 from heapq import merge
 from operator import attrgetter
 
+from msgspec.structs import replace
+
 from services.sla.audit.late_facts.facts import Fact, Facts
 from services.sla.audit.late_facts.outcomes import Fields, Outcome, find_changes, month_outcomes, quota_fields
 from services.sla.audit.late_facts.rebuild import rebuild_subscription
@@ -22,7 +24,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from shared import calendar, events
 from shared.contracts.status.late_facts import LateFact
 from shared.money import Amount
-from shared.time import Instant
+from shared.time import DAY, Instant
 
 _MOST_NAMED = 5
 """Targets, authors and reasons of one late fact: an import has a reason for each outage."""
@@ -51,6 +53,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
     subscriptions: dict[str, list[Fact]] = {}
     tickets: dict[str, list[Fact]] = {}
     tickets_of: dict[str | None, list[list[Fact]]] = {}
+    moved: dict[int, list[Fact]] = {}
     for fact in shared.of_account(account):
         match event := fact.event:  # what comes before a start or an opening was rejected
             case events.TicketOpened():
@@ -60,14 +63,18 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
                 ):
                     tickets_of.setdefault(event.subscription, []).append(own)
             case _ if isinstance(event, events.TicketEvent):
-                tickets.get(event.ticket, []).append(fact)
+                (own := tickets.get(event.ticket, [])).append(fact)
+                if isinstance(event, events.TicketWithdrawn) and event.at == getattr(
+                    own[0].event, "received_at", None
+                ):
+                    moved.setdefault(event.at, []).append(own[0])
             case events.SubscriptionStarted() if event.price >= 0:
                 subscriptions.setdefault(event.subscription, [fact])
             case events.SubscriptionChanged() | events.SubscriptionCancelled():
                 subscriptions.get(event.subscription, []).append(fact)
     for name, own in subscriptions.items():
         if (subscription := shared.history.subscriptions.get(name)) and subscription.account == account:
-            yield from _Finder(shared, subscription, own, tickets_of.get(name, [])).find()
+            yield from _Finder(shared, subscription, own, tickets_of.get(name, []), moved).find()
 
 
 class _Finder:
@@ -79,6 +86,7 @@ class _Finder:
         subscription: SubscriptionHistory,
         own: list[Fact],
         tickets: list[list[Fact]],
+        moved: dict[int, list[Fact]],
     ) -> None:
         self._shared, self._subscription, self._own, self._zone = shared, subscription, own, shared.zone
         self._later_terms = [one for one in shared.terms if one.offset > own[0].offset]
@@ -86,7 +94,7 @@ class _Finder:
         self._tickets = [
             one
             for facts in tickets
-            if (one := TicketFacts(shared, subscription, facts, own, self._contract)).candidates
+            if (one := TicketFacts(shared, subscription, facts, own, self._contract, moved)).candidates
             if (true := shared.history.tickets.get(one.opened.ticket))
             and true.account == subscription.account
         ]
@@ -114,7 +122,7 @@ class _Finder:
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
         of_quota = [one for one in of_account if one.kind != "start"]
         for_view = offsets_of(of_targets) | {one.offset for one in self._later_terms}
-        quotas = cache(lambda withheld: self._quotas(tickets, of_quota, withheld) if of_quota else {})
+        quotas = cache(lambda withheld: self._quotas(tickets, withheld) if of_quota else {})
 
         def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
             rebuilt = rebuild_subscription(own, withheld, self._zone)
@@ -134,29 +142,26 @@ class _Finder:
 
     def _find_times(self) -> Times:
         times: Times = {}
-        for fact in merge(
-            self._own, self._later_terms, key=attrgetter("offset")
-        ):  # terms can bring a time zone
-            then = rebuild_subscription(
-                [one for one in self._own if one.offset <= fact.offset], (), self._zone
-            )
+        # The first terms can bring another time zone.
+        for fact in merge(self._own, self._later_terms, key=attrgetter("offset")):
+            known = [one for one in self._own if one.offset <= fact.offset]
+            then = rebuild_subscription(known, (), self._zone)
             times = extend_times(times, fact.recorded_at, [then], self._shared.terms_after(fact.offset))
         return times
 
-    def _quotas(
-        self, tickets: dict[str, TicketFacts], candidates: Step, withheld: frozenset[int]
-    ) -> dict[date, Fields]:
+    def _quotas(self, tickets: dict[str, TicketFacts], withheld: frozenset[int]) -> dict[date, Fields]:
         history, true = self._shared.history, self._subscription
         worked = {name: history.tickets[name] for names in true.worked_tickets.values() for name in names}
         worked |= {name: one.replay(withheld).ticket for name, one in tickets.items()}
-        # As of tomorrow at the earliest, or each price from today on would be marked until then.
-        last_day = calendar.local_date(max(one.fact.recorded_at for one in candidates), self._zone)
+        # Here a withheld change counts from the day on which it was recorded, not from the next. Otherwise
+        # each new price that is entered on the day of a renewal would be marked for that year's quota.
+        own = [replace(one, recorded_at=one.recorded_at - DAY) for one in self._own]
         return quota_fields(
-            rebuild_subscription(self._own, withheld, self._zone),
+            rebuild_subscription(own, withheld, self._zone),
             true.quota_years,
             {name: one for name, one in worked.items() if one.covered},
             self._shared.terms_after(history.position, withheld),
-            max(history.recorded_at, calendar.next_day_start(last_day, self._zone)),
+            history.recorded_at,
         )
 
     def _compare(

@@ -25,6 +25,7 @@ from services.sla.projections.subscriptions import (
 from services.sla.projections.timeline import Timeline
 from shared import events
 from shared.calendar import local_date
+from shared.money import Amount
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 from shared.time import Instant
@@ -73,7 +74,11 @@ def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -
     for fact in others:
         event, since = fact.event, _day_after(fact, zone) if fact.offset in withheld else None
         if isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= own.starts_on:
-            own.ends_on = min(own.ends_on or since, since) if since else event.ends_on
+            if since and own.ends_on and own.ends_on < (event.ends_on or date.max) > since:
+                _interrupt(own, own.ends_on, since)
+                own.ends_on = event.ends_on
+            else:
+                own.ends_on = min(own.ends_on or since, since) if since else event.ends_on
         elif isinstance(event, events.SubscriptionChanged) and (event.price or 0) >= 0:
             change_subscription(true, event)
             if since is None:
@@ -85,6 +90,14 @@ def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -
                 own.plans or ByDate([own.starts_on], [None]), true.plans, since
             )
     return own
+
+
+def _interrupt(subscription: SubscriptionHistory, first: date, end: date) -> None:
+    """Leaves the subscription without targets and without a fee in [first, end), as if it had ended."""
+    if first < end:
+        targets, prices = subscription.targets, subscription.prices
+        subscription.targets = _splice(_splice(targets, ByDate([first], [()]), first), targets, end)
+        subscription.prices = _splice(_splice(prices, ByDate([first], [Amount(0)]), first), prices, end)
 
 
 def _splice(before: ByDate[T], after: ByDate[T], day: date) -> ByDate[T]:

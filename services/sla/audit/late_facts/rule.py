@@ -2,8 +2,8 @@
 
 An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
 it states, or states an uptime that is not the probes' own. Three timely events are treated alike, because the
-vendor alone can undo a promise with them: a count of requests that overrules an outage, the lowering of a
-severity, and the closing of an unanswered ticket.
+vendor alone can undo a promise with them: a count of requests that overrules measured downtime, the
+lowering of a severity, and the closing of an unanswered ticket.
 
 Events that are late if they change anything are *candidates*. History is computed as if none of them reached
 back before it was recorded, and again with one more each time. So an effect that shows only when the month
@@ -12,8 +12,9 @@ closes is found, two events cannot cover for each other, and the effects add up.
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator
+from datetime import date
 from typing import NamedTuple
 
 from msgspec import UNSET
@@ -80,11 +81,16 @@ def find_candidates(
 
     The probes' own states are never candidates, however long an agent has kept its results on disk.
     """
-    stating = (
-        Candidate(*found, fact, detail)
-        for fact, detail in find_details(facts, outages)
-        if (found := _statement(fact, zone))
-    )
+    stating, starts_on, ends_on = [], date.min, date.max
+    for fact, detail in find_details(facts, outages):
+        found = _statement(fact, zone)
+        if isinstance(event := fact.event, events.SubscriptionStarted):
+            starts_on = event.starts_on
+        elif isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= starts_on:
+            if ends_on < (event.ends_on or date.max):  # it reaches back to the end that it replaces
+                found, detail = ("end", day_start(ends_on, zone)), "extension"
+            ends_on = event.ends_on or date.max
+        stating += [Candidate(*found, fact, detail)] if found else []
     return [
         one
         for one in stating
@@ -95,7 +101,7 @@ def find_candidates(
 def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
     """Yields each fact with its `LateFact.detail`. The arguments are those of `find_candidates`."""
     severity: events.Severity = "limited"
-    is_answered = False
+    is_answered, recent = False, list[events.RequestsCounted]()
     for fact in facts:
         detail = ""
         match event := fact.event:
@@ -109,20 +115,34 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
                 detail = "unanswered"
             case events.WorkLogged() | events.WorkCorrected():
                 detail = "work"
-            case events.RequestsCounted() if event.until > fact.recorded_at + GRACE_MS:
-                detail = "future"
-            case events.RequestsCounted() if outages and _overrules(event, fact.recorded_at, outages):
-                detail = "overruling"
+            case events.RequestsCounted():
+                if event.until > fact.recorded_at + GRACE_MS:
+                    detail = "future"
+                elif fact.recorded_at - _counted_at(event) <= GRACE_MS and _overrules(
+                    event, outages or [], recent
+                ):
+                    detail = "overruling"
+                recent = [one for one in (*recent, event) if one.until > fact.recorded_at - HOUR - GRACE_MS]
         yield fact, detail
 
 
-def _overrules(count: events.RequestsCounted, recorded_at: int, outages: list[DownSpan]) -> bool:
-    """Whether a timely count states less downtime than the outages have in its interval."""
-    if recorded_at - _counted_at(count) > GRACE_MS:
-        return False
-    first, last = (bisect_left(outages, (at,)) for at in (count.since, count.until))
-    down_ms = total_ms(clip(outages[max(first - 1, 0) : last], count.since, count.until))
-    return (count.until - count.since) * count.failed < down_ms * count.total
+def _overrules(
+    count: events.RequestsCounted, outages: list[DownSpan], earlier: list[events.RequestsCounted]
+) -> bool:
+    """Whether a count states less downtime than the outages have in its interval, or than an `earlier` count
+    that it replaces."""
+    down_ms = total_ms(_overlaps(outages, count.since, count.until))
+    return (count.until - count.since) * count.failed < down_ms * count.total or any(
+        count.failed * one.total < one.failed * max(count.total, 1)
+        for one in earlier
+        if one.since < count.until and count.since < one.until
+    )
+
+
+def _overlaps(spans: list[DownSpan], start: int, end: int) -> list[DownSpan]:
+    """The parts of ascending, separate `spans` inside [start, end)."""
+    first, last = (bisect_left(spans, (at,)) for at in (start, end))
+    return clip(spans[max(first - 1, 0) : last], start, end)
 
 
 def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
@@ -165,7 +185,7 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
     them.
     """
     steps: list[Step] = []
-    latest: dict[object, tuple[Step, dict[str | None, Candidate]]] = {}
+    latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
     reports: Step = []
     last_states: dict[str | None, int] = {}
     for one in sorted(candidates, key=lambda one: one.fact.offset):
@@ -177,11 +197,14 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
                 reports.append(one)
                 continue
         step, by_target = latest.get((one.kind, one.detail), ([], {}))
-        if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target)):
+        if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target, [])):
             step, by_target = latest[one.kind, one.detail] = [], {}
             steps.append(step)
         step.append(one)
-        by_target[target] = one
+        if isinstance(count := one.fact.event, events.RequestsCounted):
+            insort(by_target.setdefault(target, []), (count.since, count.until))
+        else:
+            by_target[target] = [(one.stated_at, one.stated_at)]
     return sorted(filter(None, [reports, *steps]), key=lambda step: step[0].kind != "start")
 
 
@@ -192,10 +215,12 @@ def _continues(one: Candidate, last: Candidate) -> bool:
     return is_running_report or is_same_batch or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
 
 
-def _goes_back(one: Candidate, last: Candidate | None) -> bool:
-    """An import states its whole period and then its outages."""
-    event = one.fact.event
-    is_imported_outage = (
-        isinstance(event, events.DowntimeCorrected) and event.imported and event.state == "down"
-    )
-    return last is not None and one.stated_at <= last.stated_at and not is_imported_outage
+def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
+    """`stated` is what the group has about the same target or ticket: the intervals of its counts, which may
+    come in any order, or else the last time. An import states its whole period and then its outages."""
+    match event := one.fact.event:
+        case events.RequestsCounted():
+            return bool(_overlaps(stated, event.since, event.until))
+        case events.DowntimeCorrected(imported=True, state="down"):
+            return False
+    return bool(stated) and one.stated_at <= stated[0][0]

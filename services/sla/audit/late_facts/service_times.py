@@ -42,8 +42,11 @@ def _periods(
 def hide_other_times(
     times: Times, rebuilt: SubscriptionHistory, true: SubscriptionHistory, terms: TermsVersions
 ) -> frozenset[events.DowntimeCorrected]:
-    """Corrections that take a target out of the figures where `rebuilt` has it outside its times. A withheld
-    removal would otherwise leave it there until the next midnight."""
+    """Returns corrections that hide each target wherever `rebuilt` has it outside its `times`.
+
+    A withheld removal leaves a target in the subscription until the next midnight. But the customer's file
+    has nothing about it after the removal was recorded.
+    """
     hidden = set()
     for target, span in _periods(rebuilt, terms):
         outside = [span]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 from typing import Any, NamedTuple, cast
@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from services.sla.audit.late_facts.facts import Fact
 from services.sla.audit.late_facts.outcomes import Outcome, ticket_outcome
 from services.sla.audit.late_facts.rebuild import Withheld, rebuild_subscription
-from services.sla.audit.late_facts.rule import Step, find_candidates, find_details, offsets_of
+from services.sla.audit.late_facts.rule import Candidate, Step, find_candidates, find_details, offsets_of
 from services.sla.audit.late_facts.shared_facts import SharedFacts
 from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketHistory, WorkEntry, is_higher
 from services.sla.projections.history import History, InvalidEvent
@@ -35,8 +35,9 @@ class ReplayedTicket(NamedTuple):
 class TicketFacts:
     """The `facts` of a ticket, from its opening on, under the subscription `true` with the facts `own`.
 
-    `contract` has the candidates of the subscription and of the terms. They are the ticket's, too, if it was
-    received before they would apply if they were withheld.
+    `contract` has the candidates of the subscription and of the terms. `moved` has the openings of tickets
+    that were withdrawn as of their receipt, by that instant. A move opens the new ticket with the severity
+    that the old one was lowered to, so that opening counts as a lowering.
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class TicketFacts:
         facts: list[Fact],
         own: list[Fact],
         contract: Step,
+        moved: Mapping[int, list[Fact]],
     ) -> None:
         self._shared, self._true, self._facts, self._own = shared, true, facts, own
         self._replayed: dict[frozenset[int], ReplayedTicket] = {}
@@ -57,6 +59,14 @@ class TicketFacts:
             if one.detail != "work"
             or self._count_work(one.stated_at) != self._count_work(one.fact.recorded_at)
         ]
+        self._first_severity = opened.severity
+        for earlier in moved.get(opened.received_at, ()):
+            severity = cast(events.TicketOpened, earlier.event).severity
+            if earlier.offset < facts[0].offset and is_higher(severity, self._first_severity):
+                self._first_severity = severity
+        if self._first_severity != opened.severity:
+            self.candidates.append(Candidate("severity", facts[0].recorded_at, facts[0], "lowering"))
+        # A withheld change applies from the next midnight, so it cannot reach a ticket two days later.
         self.candidates += [
             one
             for one in contract
@@ -76,7 +86,8 @@ class TicketFacts:
                 terms=shared.terms_after(offset, withheld),
                 subscriptions={subscription.subscription: subscription},
             )
-            emitted = replay_ticket(history, self._facts, withheld)
+            severity = self._first_severity if offset in withheld else None
+            emitted = replay_ticket(history, self._facts, withheld, severity=severity)
             ticket, late = history.tickets[name], (subscription.late_tickets or {}).get(name)
             self._replayed[withheld] = ReplayedTicket(ticket, ticket_outcome(ticket, emitted), late)
         return self._replayed[withheld]
@@ -93,17 +104,26 @@ class TicketFacts:
 
 
 def replay_ticket(
-    history: History, facts: Sequence[Fact], withheld: Withheld, tickets: Tickets | None = None
+    history: History,
+    facts: Sequence[Fact],
+    withheld: Withheld,
+    tickets: Tickets | None = None,
+    severity: events.Severity | None = None,
 ) -> list[events.EmittedEvent]:
     """Adds the ticket to `history`, as of its time, and returns the events that it causes, but for credits.
     `facts` begin with the opening, and `history` has the subscription and the terms that were known then.
+    `severity` replaces that of the opening.
 
     A withheld event happens when it was recorded. A withheld lowering of the severity does not happen at all,
     and a withheld closing of the unanswered ticket waits for the first response.
     """
     opened, tickets = facts[0].event, tickets or Tickets(history)
     assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    name, emitted, closing = opened.ticket, [*tickets.apply(opened)], None
+    name, emitted, closing = (
+        opened.ticket,
+        [*tickets.apply(replace(opened, severity=severity or opened.severity))],
+        None,
+    )
 
     def advance_clock(now: int) -> None:
         while _is_due(history.tickets[name], now):
