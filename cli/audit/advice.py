@@ -105,9 +105,9 @@ WHAT_TO_DO = {
         "days as a subscription with an ID of your own."
     ),
     "missing-deduction": (
-        "The invoice that deducted this credit no longer does: it was voided or changed. Open the credit "
-        "again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT. If the invoice is in an "
-        "account that you have moved away from, leave the credit settled, and list this in --known."
+        "The invoice that deducted this credit no longer does. If it is in an account that you have moved "
+        "away from, leave the credit settled, and list this in --known. If it was voided or changed, open "
+        "the credit again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT"
     ),
     "repeated-deduction": (
         "The other billing system deducts this credit more than once. Delete the copies there."
