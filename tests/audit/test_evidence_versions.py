@@ -4,9 +4,11 @@ import json
 import re
 import sys
 from contextlib import contextmanager
+from datetime import date
 from zoneinfo import ZoneInfo
 
 import pytest
+from msgspec.structs import replace
 
 from services.sla.audit.evidence import replay_file
 from services.sla.figures import monthly_list
@@ -14,10 +16,13 @@ from services.sla.projections.history import History
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.projections.sla_projection import SlaProjection
 from shared import calendar
+from shared.events.codec import encode, encode_entry
+from shared.events.terms import terms_event
 from shared.security.signatures import sign
+from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit
 from tests.audit.python314_histories import FOLDER, HISTORIES, JournalEntries
-from tests.audit.test_evidence_check import KEY, OUTAGE, check, evidence, signed_list
-from tests.sla.story import close_month, november
+from tests.audit.test_evidence_check import KEY, OUTAGE, check, evidence, signed_list, with_old_event
+from tests.sla.story import Story, announced, changed, close_month, corrected, instant, november, started
 
 INSTALLED = calendar.tzdata_version()
 
@@ -100,6 +105,44 @@ def test_no_version_hides_an_erased_outage_or_another_price(entries, tmp_path):
         for one in earlier, without_versions(earlier):
             status, text = check(tmp_path, later, one)
             assert (status, "REWRITTEN" in text) == (1, True), text
+
+
+def test_no_version_hides_backdated_maintenance_under_a_limit(tmp_path):
+    uptime = replace(BUILT_IN_UPTIME, maintenance=Maintenance(True, 48, limit=MaintenanceLimit(24, "month")))
+    story = Story().at("2026-11-01 00:00")
+    story.record(terms_event("t", date(2026, 1, 1), False, replace(BUILT_IN, uptime=uptime)), started())
+    story.observe("2026-11-01 00:00", "2026-12-01 00:00", OUTAGE)
+    close_month(story)
+    later = evidence(with_old_event(story.entries, announced(*OUTAGE)))
+    for earlier in kept(story.entries):
+        assert check(tmp_path, later, without_versions(earlier))[0] == 1
+
+
+def test_a_later_change_makes_no_midnight_that_hides_an_outage(tmp_path):
+    story, rewritten = november(("2026-11-10 22:30", "2026-11-11 00:20")), november()
+    close_month(story), close_month(rewritten)
+    rewritten.at("2026-12-05 09:00").record(changed("2026-11-11", price="1200.00"))
+    assert check(tmp_path, evidence(rewritten.entries), without_versions(kept(story.entries)[1]))[0] == 1
+
+
+def test_a_line_that_is_gone_at_midnight_explains_only_what_follows_from_it(tmp_path):
+    story = november(OUTAGE)
+    story.record(announced("2026-12-20 01:00", "2026-12-20 02:00", "2026-12-01 00:00"))
+    close_month(story)
+    *before, _, closing = story.entries
+    forged = encode_entry(instant("2026-12-01 00:00"), encode(corrected(*OUTAGE, "up")))
+    widening = encode_entry(instant("2026-12-05 09:00"), encode(changed("2027-02-01", price="1200.00")))
+    later = evidence([*before, forged, closing, widening])
+    assert check(tmp_path, later, without_versions(evidence(story.entries)))[0] == 1
+
+
+def test_a_version_is_never_more_than_a_version_in_the_advised_command(entries, tmp_path):
+    file = evidence(entries)
+    for signed in kept(entries):
+        content = signed[: signed.rstrip().rindex(b"\n") + 1]
+        named = sign(content.replace(b'"tzdata":"', b'"tzdata":"1 another-package '), KEY)
+        status, text = check(tmp_path, file, named)
+        assert (status, "pip install" in text) == (2, False)
 
 
 def test_a_correction_that_only_python_314_accepted_is_no_rewriting(tmp_path):

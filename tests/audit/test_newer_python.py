@@ -6,25 +6,29 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable
+from copy import copy
 from datetime import date
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
 from msgspec.structs import replace
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine, func, insert, select
 
 from cli.main import app
 from services.billing.credits.balances import compute_balances
+from services.billing.credits.events import record_use
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits, book_quarantined, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.quarantine import list_quarantined
-from services.billing.tables import closed_months
+from services.billing.restore.database import BILLING_DATABASE, book_lost_credits
+from services.billing.tables import closed_months, credit_events, unbooked_events
 from services.sla.audit.newer_python import acceptance_may_differ, find_divergence
 from services.sla.audit.quick_explanation import explain_progressively
 from services.sla.state_store import StateStore
-from shared.database import read_transaction
+from shared.database import read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.events import SubscriptionChanged
 from shared.events.codec import decode_credit, decode_emitted_event, decode_entry, encode, encode_entry
@@ -36,7 +40,7 @@ from shared.topics import CREDITS, JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
 from tests.audit.conftest import Publish
 from tests.audit.python314_histories import FOLDER, HISTORIES, TARGETS, JournalEntries
 from tests.audit.test_verify import differences, verify
-from tests.databases import SetClock
+from tests.databases import SetClock, migrated_database
 from tests.sla.service import published, replayed, sla_service
 
 NO_LIMITS = CreditLimits(None, None, "UTC")
@@ -193,3 +197,43 @@ def test_credits_that_change_wait_for_a_person(installation, publish: Publish) -
     restated = next(one for one in read_topic(ours.kafka, CREDITS) if json.loads(one.value)["revision"] == 0)
     where = publish(CREDITS, encode(replace(decode_credit(restated.value), total=Amount(1))))
     assert f"unexpected-event:{where}" in differences()
+
+
+def test_a_restore_does_not_turn_a_paid_restatement_into_a_debt(
+    installation: Callable[[str], Installation], tmp_path: Path
+) -> None:
+    upgraded = installation("amounts")
+    upgraded.upgrade()
+    (folder := tmp_path / "dump").mkdir()
+    with migrated_database("sqlite", folder, BILLING_DATABASE) as dump:
+        restored = copy(upgraded)
+        restored.billing = dump
+        restored.consume()
+        with write_transaction(upgraded.billing) as connection:
+            dumped = connection.scalar(select(func.max(credit_events.c.sequence)))
+        book_quarantined(upgraded.billing, dict(upgraded.quarantined())["regains"], "agreed", SetClock())
+        with write_transaction(upgraded.billing) as connection:
+            [credit] = compute_balances(read_entries(connection, "regains"))
+            paid = {"kind": "settlement", "note": "paid", "author": "rita", "settlement_key": "k"}
+            record_use(connection, SetClock()(), "bank", credit, Amount(-credit.open), **paid)
+            lost = connection.execute(select(credit_events).where(credit_events.c.sequence > dumped)).all()
+        with write_transaction(dump) as connection:
+            for row in lost:
+                settled_by = "hand" if "CreditSettled" in row.event else None
+                waiting = {"subscription": "regains", "credit": credit.credit, "settled_by": settled_by}
+                connection.execute(insert(credit_events).values(row._asdict()))
+                connection.execute(insert(unbooked_events).values(sequence=row.sequence, **waiting))
+        book_lost_credits(dump, [], NO_LIMITS, SetClock())
+
+        def balance() -> tuple[int, int]:
+            with read_transaction(dump) as connection:
+                [one] = compute_balances(read_entries(connection, "regains"))
+            return one.granted, one.open
+
+        assert balance() == (0, 0)
+        book_quarantined(dump, dict(restored.quarantined())["regains"], "agreed", SetClock())
+        assert balance() == (250_000, 0)
+
+
+def test_rejected_terms_with_an_umlaut_are_read_alike_by_every_python() -> None:
+    assert not acceptance_may_differ(encode_entry(0, '{"type":"TermsPublished","version":"Zürich"}'.encode()))

@@ -32,6 +32,12 @@ def find_restated(connection: Connection, credits: Sequence[Credit]) -> dict[str
     return {one.credit: one.journal.offset for one in found if is_restatement(one)}
 
 
+def is_restated(connection: Connection, credit: str) -> bool:
+    """Whether a restatement of the credit with this id is or was in quarantine."""
+    restatements = select(quarantine.c.id).filter_by(credit=credit)
+    return connection.scalar(restatements.where(quarantine.c.reason.startswith(RESTATED))) is not None
+
+
 def hold_restated(
     connection: Connection, credit: Credit, record: str, origin: str, now: Instant
 ) -> Literal["repeat", "quarantined"] | None:

@@ -21,6 +21,7 @@ from sqlalchemy import (
 )
 
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
+from services.billing.credits.restated import is_restated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claims,
@@ -70,9 +71,12 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
     revision = connection.execute(last_revision).scalar() or 0
     if not revision and split_credit(credit)[0] != PRICE:
         return False
+    events = [decode_billing_event(row.event.encode()) for row in waiting]
+    is_ahead = any(isinstance(one, CreditApproved) and one.revision > revision for one in events)
+    if is_ahead and is_restated(connection, credit):
+        return False  # the database has lost the revision that a person booked, and only they can repeat it
     is_approved = False
-    for row in waiting:
-        event = decode_billing_event(row.event.encode())
+    for row, event in zip(waiting, events, strict=True):
         if isinstance(event, CreditApproved):
             if event.amount > 0:  # a decrease is published even while the credit is held
                 _release(connection, event, row.sequence, row.recorded_at)

@@ -11,9 +11,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import takewhile
+from typing import NamedTuple
 from zlib import crc32
 
-from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from services.sla.audit.journal import Journal
@@ -37,10 +37,13 @@ _OFFSET = re.compile(rb'T\d\d:\d\d:\d\d\.[+-]\d\dZ"')
 _ESCAPED = re.compile(rb"\\u00(2[bde]|3[0-9a]|5[4a])", re.IGNORECASE)
 """A character of an instant, written as an escape."""
 
+_ASTRAL = re.compile(rb"[\xf0-\xf4]|\\ud[89ab]", re.IGNORECASE)
+"""A character beyond U+FFFF, where all digits are that are newer than Unicode 14."""
+
 _Emitted = list[tuple[EmittedEvent, bytes]]
 
 
-class Divergence(Struct, frozen=True):
+class Divergence(NamedTuple):
     """From the entry at `offset` on, the earlier release emitted `theirs`, where the rules emit `ours`."""
 
     offset: int
@@ -55,8 +58,8 @@ def is_of_earlier_rules(headers: Mapping[str, str]) -> bool:
 
 def acceptance_may_differ(entry: bytes) -> bool:
     """Whether one Python may have accepted the event in this journal entry, and another refused it."""
-    if b"TermsPublished" in entry and decode_entry_with_event(entry) is None:
-        return not entry.isascii() or b"\\ud" in entry.lower()  # a decimal may have a digit of a new script
+    if b"TermsPublished" in entry and _ASTRAL.search(entry) and decode_entry_with_event(entry) is None:
+        return True
     return bool(_END_OF_DAY.search(entry := _unescape(entry)) or _OFFSET.search(entry))
 
 

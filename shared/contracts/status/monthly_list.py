@@ -14,6 +14,8 @@ from shared.contracts.status.figures import Figures
 
 ATTACHMENT = "signed-list.jsonl"
 """The list's file name inside the PDF."""
+TZDATA_VERSION = r"^[0-9][0-9a-z.]{0,19}$"
+"""The vendor names the version, and the customer is told to put it into a command."""
 
 
 class SignedOutage(Figures):
@@ -55,5 +57,5 @@ class MonthlyList(Figures):
     verdicts: list[SignedVerdict]
     credits: list[SignedCredit]
     rules: int | None = None
-    tzdata: str | None = None
+    tzdata: str | None = Field(default=None, pattern=TZDATA_VERSION)
     """The versions of the rules and of the time zones that the figures follow; None up to release 0.3.0."""

@@ -29,7 +29,7 @@ from shared.events import ReplayLine
 from shared.events.codec import decode_event, encode
 from shared.locales.durations import format_duration
 from shared.money import format_amount
-from shared.time import Instant
+from shared.time import DAY, HOUR, Instant
 
 _THINNED = events.ClockAdvanced | events.TargetObserved | events.TargetsObserved
 _WIDENING = (
@@ -40,6 +40,9 @@ _WIDENING = (
     | events.TermsPublishedV3
 )
 """These can give an account more targets or time, terms by their time zone. Old lines come in with them."""
+
+ZONE_SHIFT_MS = 2 * HOUR
+"""By how much another version of tzdata is taken to move a local time at most."""
 
 
 class Change(NamedTuple):
@@ -122,7 +125,8 @@ def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterat
                 )
         if down_ms < outage.down_ms:
             text = _change(outage, f"{format_duration(down_ms)} down" if down_ms else None, signed.zone)
-            yield Change(text, outage, outage.down_ms - down_ms - excluded_ms)
+            shifted_ms = ZONE_SHIFT_MS * (1 + (outage.ends_at - outage.starts_at) // DAY)
+            yield Change(text, outage, outage.down_ms - down_ms - min(excluded_ms, shifted_ms))
     replayed = list_month(signed.account, [(then, then.subscriptions)], None)
     values = dict(describe_figure(one, signed.zone) for one in replayed.verdicts + replayed.credits)
     for figure in signed.verdicts + signed.credits:

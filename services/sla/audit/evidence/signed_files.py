@@ -5,16 +5,17 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Sequence
 from io import BytesIO
+from typing import Annotated
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-from msgspec import Struct, json
+from msgspec import Meta, Struct, json
 from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from services.sla.figures.monthly_list import list_month
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.contracts.status.monthly_list import ATTACHMENT, MonthlyList
+from shared.contracts.status.monthly_list import ATTACHMENT, TZDATA_VERSION, MonthlyList
 from shared.errors import OperatorError
 from shared.events import EventRejected, ReplayLine
 from shared.events.codec import decode_line, encode_entry
@@ -35,7 +36,7 @@ class _Versions(Struct):
     """What the last line of an evidence file names beside its event."""
 
     rules: int | None = None
-    tzdata: str | None = None
+    tzdata: Annotated[str, Meta(pattern=TZDATA_VERSION)] | None = None
 
 
 def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFile:
