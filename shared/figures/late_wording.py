@@ -11,6 +11,7 @@ from shared.contracts.status.late_facts import FieldChange, LateFact
 from shared.locales.durations import format_duration, format_minutes_nowrap, nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.money import format_amount
+from shared.terms.credit_periods import split_credit_id
 
 
 class WordedFact(NamedTuple):
@@ -47,12 +48,16 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
         )
         effects.append(locale.text("credit" if old != new else "credit_replaced", old=old, new=new))
     effects += dict.fromkeys(_word_change(one, locale) for one in fact.changes)
-    month = locale.month(date.fromisoformat(f"{fact.month}-01"))
+    if any(one.credit and one.after is not None for one in fact.changes):  # billing sees to that
+        effects.append(locale.text("keeps_conditions"))
+    about = locale.month(date.fromisoformat(f"{fact.month}-01"))
+    if len(fact.credits) == 1 and (credit := split_credit_id(fact.credits[0]))[1] == "response":
+        about += f", {locale.text('ticket', ticket=credit[2])}"
     day = locale.short_day(local_date(fact.stated_at, zone))
     kind = fact.detail if f"kind_{fact.detail}" in locale.translations else fact.kind
     return WordedFact(
         locale.text(f"kind_{kind}", day=day, time=locale.instant(fact.stated_at, zone)),
-        locale.text("ticket", ticket=fact.ticket) if fact.ticket else month,
+        locale.text("ticket", ticket=fact.ticket) if fact.ticket else about,
         " ".join(effects),
     )
 

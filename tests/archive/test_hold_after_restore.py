@@ -141,7 +141,7 @@ def test_today_settles_what_a_total_shows_as_deducted_and_asks_about_any_other_t
     assert billing.open_amounts() == {"S-1/uptime/2025-11": "0.00"}
     ticked = {"total_confirmed": "2026-000004: 900.00"}
     asked = record("S-2", "2026-000004", "900.00").text
-    assert "would have invoiced CHF 850.00" in asked
+    assert "add up to CHF 850.00" in " ".join(asked.split())
     assert 'name="total_confirmed" value="2026-000004: 900.00"' in asked
     assert record("S-2", "2026-000004", "901.00", **ticked).status_code == 422
     assert record("S-2", "2026-000004", "900.00", **ticked).status_code == 303

@@ -399,7 +399,9 @@ def test_a_lowering_or_a_closing_that_changes_nothing_is_not_marked(steps):
 def test_closing_an_unanswered_ticket_is_marked_with_the_credit_that_it_stopped():
     story = ticket_story(("09:30", CLOSING), ("16:00", RESPONSE), every_minutes=60)
     assert worded(story) == [("closing", "Credit CHF 0.00 instead of CHF 19.73.")]
-    assert word_late_fact(late(story)[0], "en", "UTC").what.startswith("Closing of an unanswered ticket")
+    what, about, _ = word_late_fact(late(story)[0], "en", "UTC")
+    assert what.startswith("Closing of an unanswered ticket")
+    assert about.split() == ["November", "2026,", "ticket", "T-1"]
 
 
 def test_a_move_to_another_subscription_does_not_hide_a_lowering():
@@ -449,8 +451,9 @@ BY_CLAIM = replace(TERMS.credits, claim=Claim(30))
 def test_a_backdated_plan_is_marked_with_the_rights_and_conditions_that_it_changed(base, plan, expected):
     story = finish(begun(replace(TERMS, plans={"other": plan}, **base)), OUTAGE)
     story.at(LATER).record(changed("2026-11-01", plan="other"))
-    assert worded(story) == [("plan", expected)]
     [fact] = late(story)
+    kept = " A credit that was granted before keeps its earlier conditions where they are better."
+    assert worded(story) == [("plan", expected + kept * bool(fact.credits))]
     assert fact.credits == (("S-1/uptime/2026-11",) if "credit" in expected or "claim" in expected else ())
     assert len({word_late_fact(fact, language, "UTC").effect for language in LANGUAGES}) == len(LANGUAGES)
 

@@ -2,10 +2,11 @@
 
 from datetime import date
 
+from cli.audit.deductions import check_deductions
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice
 from shared.money import Amount
 from tests.audit.test_checkpoints import garant
-from tests.billing.helper import RULES, Billing
+from tests.billing.helper import RULES, Billing, credit
 from tests.databases import SetClock
 
 
@@ -20,3 +21,15 @@ def test_verify_names_the_invoice_and_says_where_to_look(topics, billing):
         "unexplained-invoice:2026-000001 invoice 2026-000001 of S-1 total is 850.00, by the ledger 1200.00"
         in text
     )
+
+
+def test_the_deduction_of_a_recorded_invoice_is_not_taken_for_another_systems(billing):
+    helper = Billing(billing, SetClock())
+    helper.start()
+    helper.book(credit("350.00"))
+    dates = date(2026, 1, 15), date(2025, 1, 1)
+    record_lost_invoice(
+        billing, LostInvoice("2026-000001", "S-1", *dates, Amount(1200_00), {}, Amount(850_00)), RULES.zone
+    )
+    assert set(helper.open_amounts().values()) == {"0.00"}
+    assert check_deductions(billing, "garant").unchecked == []

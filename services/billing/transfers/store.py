@@ -7,7 +7,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, and_, bindparam, func, or_, select
 
-from services.billing.tables import credit_transfers, ledger_entries
+from services.billing.tables import credit_transfers, invoices, ledger_entries
 from services.billing.transfers.payouts import sum_paid_by_hand
 
 NO_CONNECTOR = "api"
@@ -61,12 +61,14 @@ def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
 
 def count_untraced(connection: Connection) -> int:
     """How many deductions by documents of other systems belong to no transfer: they were settled under
-    another id than the reference, or booked again after a restore."""
+    another id than the reference, or booked again after a restore for an invoice that nobody recorded."""
     c, entry = credit_transfers.c, ledger_entries.c
     same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
+    recorded = invoices.c.number == entry.document, invoices.c.subscription == entry.subscription
     untraced = (
         select(entry.credit)
         .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())
+        .where(~select(invoices.c.number).where(*recorded).exists())
         .group_by(entry.subscription, entry.credit, entry.document)
         .having(func.sum(entry.amount) != 0)
     )

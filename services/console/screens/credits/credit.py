@@ -118,7 +118,7 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     """What a ledger entry did, as the texts of a credit's history call it."""
     is_less = entry.amount.startswith("-")
     if entry.kind == "credit" and (entry.revision or 0) > 1:
-        return "lowered" if is_less else "raised"
+        return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
     if entry.kind == "deduction" and not is_less:
         return "taken_back"
     if entry.kind == "write-off":

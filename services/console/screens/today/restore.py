@@ -84,6 +84,7 @@ def enter_sent_invoice(request: StaffRequest) -> Response:
             request.billing.call(invoices.ENTER_LOST_INVOICE, body=body)
             return request.redirect("/today/invoicing", request.locale.text("hold_entered"))
         if "accept_total" in form.errors.get("", ""):
-            form.errors[""] = form.errors[""].partition(". First ")[0]  # the advice follows in translation
-            form.ask("total", asked, "hold_unexplained")
+            total = request.locale.money(draft.total, draft.currency)
+            form.errors[""] = request.locale.text("hold_unexplained", total=total)
+            form.ask("total", asked, "hold_other_total")
     return show_hold(request)
