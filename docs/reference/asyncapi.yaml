@@ -1009,6 +1009,14 @@ operations:
       sla.projection.state
     tags:
     - name: console
+  console.receive.sla.rejected:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.rejected'
+    summary: console (the staff's pages, which reload when something changes, and explain credits by a replay) reads
+      sla.rejected
+    tags:
+    - name: console
   portal.receive.probe.results:
     action: receive
     channel:
@@ -1035,6 +1043,13 @@ operations:
     channel:
       $ref: '#/channels/sla.projection.state'
     summary: portal (the customers' pages, which explain credits by a replay) reads sla.projection.state
+    tags:
+    - name: portal
+  portal.receive.sla.rejected:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.rejected'
+    summary: portal (the customers' pages, which explain credits by a replay) reads sla.rejected
     tags:
     - name: portal
   invoicing.receive.billing.credits:
