@@ -16,6 +16,7 @@ from sqlalchemy import insert
 from services.billing.api import build_api
 from services.billing.tables import invoice_starts
 from services.billing.transfers.connectors.webhook.connector import WebhookConnector, WebhookSettings
+from services.billing.transfers.schedule import ASKED_FOR
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from shared.time import HOUR
@@ -71,7 +72,7 @@ def test_credits_that_the_other_system_does_not_have_are_listed_with_the_reason(
             assert find_accessibility_problems(page) == []
             page.get_by_role("button", name="Check again").click()
             expect(page.get_by_text("Checking again")).to_be_visible()
-            assert billing.read(list_transfers, 0, 1)[0].next_attempt_at == billing.clock()
+            assert billing.read(list_transfers, 0, 1)[0].next_attempt_at == ASKED_FOR
             page.close()
 
 
