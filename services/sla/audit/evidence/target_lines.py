@@ -19,7 +19,7 @@ from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.audit.journal import Journal
 from services.sla.audit.late_facts.facts import ProbeWatch
-from services.sla.audit.late_facts.service_times import extend_times
+from services.sla.audit.late_facts.service_times import cut_out, extend_times
 from services.sla.projections.credit_amounts import clip
 from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.subscriptions import SubscriptionHistory
@@ -220,7 +220,7 @@ class _Targets:
             for since, until in times.get(event.target, ()):
                 for start, end in clip(hidden, since, until):
                     yield replace(public, starts_at=Instant(start), ends_at=Instant(end))
-                hidden = clip(hidden, -NEVER, since) + clip(hidden, until, NEVER)
+                hidden = cut_out(hidden, since, until)
 
     def _count(self, event: events.RequestsCounted) -> Iterator[events.Event]:
         """A count stays whole: its numbers are those of the whole interval, and pieces would round anew."""

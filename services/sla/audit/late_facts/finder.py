@@ -7,6 +7,7 @@ from datetime import date
 from functools import cache
 from heapq import merge
 from operator import attrgetter
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -57,17 +58,16 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
     for fact in shared.of_account(account):
         match event := fact.event:  # what comes before a start or an opening was rejected
             case events.TicketOpened():
-                if (
-                    tickets.setdefault(event.ticket, own := [fact]) is own
-                    and event.subscription in subscriptions
-                ):
-                    tickets_of.setdefault(event.subscription, []).append(own)
-            case _ if isinstance(event, events.TicketEvent):
-                (own := tickets.get(event.ticket, [])).append(fact)
-                if isinstance(event, events.TicketWithdrawn) and event.at == getattr(
-                    own[0].event, "received_at", None
-                ):
-                    moved.setdefault(event.at, []).append(own[0])
+                if event.ticket not in tickets:
+                    tickets[event.ticket] = [fact]
+                    if event.subscription in subscriptions:
+                        tickets_of.setdefault(event.subscription, []).append(tickets[event.ticket])
+            case _ if isinstance(event, events.TicketEvent) and event.ticket in tickets:
+                tickets[event.ticket].append(fact)
+                opening = tickets[event.ticket][0]
+                received_at = cast(events.TicketOpened, opening.event).received_at
+                if isinstance(event, events.TicketWithdrawn) and event.at == received_at:
+                    moved.setdefault(received_at, []).append(opening)
             case events.SubscriptionStarted() if event.price >= 0:
                 subscriptions.setdefault(event.subscription, [fact])
             case events.SubscriptionChanged() | events.SubscriptionCancelled():
@@ -111,7 +111,8 @@ class _Finder:
         )
 
     def _of_months(self) -> Iterator[LateFact]:
-        """The credits of tickets count towards months: caps and repeated misses tie them to others."""
+        """The late facts of months and quota years. A ticket's credit counts towards its month, because caps
+        and repeated misses tie it to other credits."""
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
         of_targets = [
@@ -120,9 +121,9 @@ class _Finder:
         tickets = {one.opened.ticket: one for one in self._tickets if one.can_change_months()}
         of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
-        of_quota = [one for one in of_account if one.kind != "start"]
+        for_quota = offsets_of(one for one in of_account if one.kind != "start")
         for_view = offsets_of(of_targets) | {one.offset for one in self._later_terms}
-        quotas = cache(lambda withheld: self._quotas(tickets, withheld) if of_quota else {})
+        quotas = cache(lambda withheld: self._quotas(tickets, withheld) if for_quota else {})
 
         def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
             rebuilt = rebuild_subscription(own, withheld, self._zone)
@@ -133,7 +134,7 @@ class _Finder:
             hidden = hide_other_times(times, rebuilt, true, shared.history.terms)
             view = SubscriptionView(rebuilt, *shared.rebuild_view(targets, withheld & for_view, hidden))
             months = month_outcomes(view, shared.history.recorded_at)
-            for month, fields in quotas(withheld & offsets_of(of_quota)).items():
+            for month, fields in quotas(withheld & for_quota).items():
                 outcome = months.get(month, Outcome())
                 months[month] = outcome._replace(fields=outcome.fields | fields)
             return months

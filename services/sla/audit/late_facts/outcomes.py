@@ -36,18 +36,9 @@ from shared.time import parse_instant
 
 _NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
 _NO_RESULTS = {
-    *(
-        "account",
-        "subscription",
-        "ticket",
-        "month",
-        "year_starts_on",
-        "credit",
-        "cause",
-        "period",
-        "currency",
-    ),
-    *("revision", "amount", "journal", "terms"),
+    # These say what an event is about, and which revision it is.
+    *("account", "subscription", "ticket", "month", "year_starts_on", "credit", "cause", "period"),
+    *("currency", "revision", "amount", "journal", "terms"),
     # These only lead to a result. Where they change none, nobody has gained or lost.
     *("window_ms", "excluded_ms", "unmeasured_ms", "uptime_percent", "quarter", "calculation", "percent"),
     *("severity", "deadline", "due_at", "at_risk_at", "at", "late_by_ms"),

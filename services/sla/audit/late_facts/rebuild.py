@@ -74,7 +74,7 @@ def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -
     for fact in others:
         event, since = fact.event, _day_after(fact, zone) if fact.offset in withheld else None
         if isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= own.starts_on:
-            if since and own.ends_on and own.ends_on < (event.ends_on or date.max) > since:
+            if since and own.ends_on and max(own.ends_on, since) < (event.ends_on or date.max):
                 _interrupt(own, own.ends_on, since)
                 own.ends_on = event.ends_on
             else:

@@ -20,6 +20,11 @@ Times = dict[str, list[tuple[int, int]]]
 """By target, ascending spans (ms)."""
 
 
+def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[int, int]]:
+    """The parts of `spans` outside [start, end)."""
+    return clip(spans, -NEVER, start) + clip(spans, end, NEVER)
+
+
 def extend_times(
     times: Times, recorded_at: int, subscriptions: Iterable[SubscriptionHistory], terms: TermsVersions
 ) -> Times:
@@ -51,7 +56,7 @@ def hide_other_times(
     for target, span in _periods(rebuilt, terms):
         outside = [span]
         for since, until in times.get(target, ()):
-            outside = clip(outside, -NEVER, since) + clip(outside, until, NEVER)
+            outside = cut_out(outside, since, until)
         for start, end in outside:
             day = local_date(start, terms.zone)
             state: events.State = "up" if is_active(true, day) and true.targets.on(day) else "unmeasured"

@@ -73,10 +73,11 @@ class TicketFacts:
             if one.kind != "start" and one.fact.offset < facts[0].offset
             if opened.received_at < one.fact.recorded_at + 2 * DAY
         ]
+        self._offsets = offsets_of(self.candidates)
 
     def replay(self, withheld: frozenset[int]) -> ReplayedTicket:
         """The ticket as it stands today if the facts at these offsets are withheld."""
-        withheld &= offsets_of(self.candidates)
+        withheld &= self._offsets
         if withheld not in self._replayed:
             shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
             known = [one for one in self._own if one.offset < offset]
@@ -94,7 +95,7 @@ class TicketFacts:
 
     def can_change_months(self) -> bool:
         """Whether its candidates can change a credit or a quota."""
-        offsets = sorted(offsets_of(self.candidates))
+        offsets = sorted(self._offsets)
         replays = (self.replay(frozenset(offsets[index:])) for index in range(len(offsets) + 1))
         has_work = any(one.detail == "work" for one in self.candidates)
         return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
