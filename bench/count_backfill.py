@@ -17,8 +17,8 @@ from msgspec.structs import replace
 
 from bench.row import Row
 from services.sla.audit.present_history import apply_event
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared import events
 from shared.events.count_batches import batch_counts
 from shared.money import Amount

@@ -40,9 +40,9 @@ from bench.workload import GARANT
 from bench.year import FIRST_YEAR, Recorded, Vendor
 from services.sla.checkpoints.store import CATALOG_KEY, CheckpointReader, CheckpointStore
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.fetching.range_reader import open_range_reader
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared import calendar, events
 from shared.events.codec import encode, encode_entry
 from shared.kafka.blocking_reader import partition_offsets

@@ -20,10 +20,10 @@ from bench.throughput import alone
 from bench.workload import GARANT, target_name
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
-from services.sla.projections.history import STATE_VERSION, History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.sla_snapshots import Snapshot
-from services.sla.state_store import StateStore
+from services.sla.projections.engine.history import STATE_VERSION, History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.sla_snapshots import Snapshot
+from services.sla.runtime.state_store import StateStore
 from shared.calendar import local_date
 from shared.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
 from shared.events.codec import encode, encode_entry, encode_state

@@ -53,8 +53,8 @@ from services.billing.tables import (
     ledger_entries,
     outbox,
 )
-from services.sla.journal_entries import encode_record, read_entry
-from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
+from services.sla.runtime.journal_entries import encode_record, read_entry
+from services.sla.runtime.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of
 from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import read_transaction, wall_clock, write_transaction

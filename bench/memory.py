@@ -17,13 +17,13 @@ import services.sla.app  # noqa: F401 - measured with all modules imported
 from bench.row import Row
 from bench.throughput import RECORD_SIZES, alone
 from bench.workload import INTERVAL, fleet, target_name
-from services.sla.partition_ownership import release_memory
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.state_codec import decode_states, encode_states
-from services.sla.projections.subscriptions import share_strings
-from services.sla.projections.uptime_projection import apply_probe_event
-from services.sla.uptime_worker import UptimePartition
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.subscriptions import share_strings
+from services.sla.projections.states.state_codec import decode_states, encode_states
+from services.sla.projections.states.uptime_projection import apply_probe_event
+from services.sla.runtime.partition_ownership import release_memory
+from services.sla.runtime.uptime_worker import UptimePartition
 from shared.calendar import local_date
 from shared.events import SubscriptionStarted, TargetDeclared, TargetObserved, TargetStateChanged
 from shared.events.codec import decode_probe_event, encode, encode_entry, encode_state, state_decoder

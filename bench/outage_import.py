@@ -23,8 +23,8 @@ from services.sla.audit.outage_import.entries import Entry, join_entries
 from services.sla.audit.outage_import.plan import CorrectionKey, ObservedSpan, plan_import
 from services.sla.audit.outage_import.run import correction_event
 from services.sla.audit.present_history import apply_event
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared import events
 from shared.money import Amount
 from shared.time import DAY, HOUR, MINUTE, parse_instant

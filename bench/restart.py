@@ -26,10 +26,11 @@ from bench.row import Row
 from bench.throughput import alone
 from bench.workload import GARANT, INTERVAL
 from cli.local.ports import HOST, free_port
-from services.sla.projections import history, state_codec
-from services.sla.projections.state_codec import encode_states
-from services.sla.sla_snapshots import Snapshot
-from services.sla.state_store import StateStore
+from services.sla.projections.engine import history
+from services.sla.projections.states import state_codec
+from services.sla.projections.states.state_codec import encode_states
+from services.sla.runtime.sla_snapshots import Snapshot
+from services.sla.runtime.state_store import StateStore
 from shared.events import ClockAdvanced
 from shared.events.codec import encode, encode_entry, encode_state
 from shared.kafka.cloudevents import event_headers

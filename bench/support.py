@@ -16,9 +16,9 @@ from multiprocessing import get_context
 from typing import Any
 
 from bench.row import Row
-from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.support_hours import SupportHours
+from services.sla.projections.engine.history import EMPTY_DIGEST, History, extend_digest
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.support_hours import SupportHours
 from shared import events
 from shared.events import Severity
 from shared.events.codec import decode_entry_with_event, encode, encode_entry

@@ -22,9 +22,9 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
 from bench.row import Row
 from bench.workload import CHECKS, INTERVAL, LOCATIONS, fleet, record
-from services.sla.projections.probe_records import apply_probe_records
-from services.sla.projections.uptime_projection import TargetState
-from services.sla.uptime_worker import UptimeWorker
+from services.sla.projections.states.probe_records import apply_probe_records
+from services.sla.projections.states.uptime_projection import TargetState
+from services.sla.runtime.uptime_worker import UptimeWorker
 from shared.kafka.publish import service_broker
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

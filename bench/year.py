@@ -30,10 +30,10 @@ import msgspec
 from bench.baseline import BASELINE, ROOT, unpack_commit
 from bench.replay_cost import compile_source, measure_cost, replay_together
 from bench.row import Row
-from services.sla.projections.deadlines import ResponseTerms
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.support_hours import SupportHours
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.support_hours import SupportHours
+from services.sla.projections.promises.deadlines import ResponseTerms
 from shared import calendar, events
 from shared.events import Event, Source
 from shared.events.codec import encode, encode_entry, encode_state

@@ -17,8 +17,8 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from services.sla.audit.journal import JournalMissing, KafkaJournal, has_reached_rules
-from services.sla.projections.failed_requests import check_count
+from services.sla.projections.measures.failed_requests import check_count
+from services.sla.runtime.journal import JournalMissing, KafkaJournal, has_reached_rules
 from shared.choices import COUNTS_WARNING, V2_TERMS_WARNING
 from shared.clock import wall_clock
 from shared.errors import OperatorError

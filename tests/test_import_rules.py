@@ -6,6 +6,7 @@ from __future__ import annotations
 import ast
 import re
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from graphlib import CycleError, TopologicalSorter
 from typing import NamedTuple
@@ -14,7 +15,7 @@ import pytest
 
 from shared.kafka.permissions import ACCESS
 from shared.topics import TOPICS
-from tests.source_files import Source, module, read_product, read_source, sources
+from tests.source_files import PACKAGES, ROOT, Source, module, read_product, read_source, sources
 
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
@@ -87,36 +88,60 @@ def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None
             assert top in sys.stdlib_module_names - IMPURE | {"msgspec"}, f"{path} imports {name}"
 
 
-BILLING_LAYERS = (
-    *("tables", "migrations", "metrics", "runtime"),
-    *("customers", "subscriptions", "credits", "invoices", "transfers"),
-    "settings",  # it builds the rules, limits and choices of the subjects below
-    *("imports", "restore", "stripe_sync", "statements"),
-)
-"""Lowest first. Above them all are the routes (`api.py` or `api/`) and the other files in billing's root."""
+LAYERS = {
+    "services/billing": (
+        *("tables", "migrations", "metrics", "runtime"),
+        *("customers", "subscriptions", "credits", "invoices", "transfers"),
+        "settings",  # it builds the rules, limits and choices of the subjects below
+        *("imports", "restore", "stripe_sync", "statements"),
+    ),
+    "services/sla": ("projections", "runtime", "late_facts", "figures", "checkpoints", "audit"),
+    PROJECTIONS: ("rules_version", "states", "measures", "promises", "engine"),
+}
+"""The folders and files of each package, lowest first. Above them all are the package's other files and, in a
+service, the routes (`api.py` or `api/`)."""
 
 
-def billing_layer(name: str) -> int:
-    parts = name.split(".")[2:]
-    is_layered = parts and parts[0] in BILLING_LAYERS and "api" not in parts
-    return BILLING_LAYERS.index(parts[0]) if is_layered else len(BILLING_LAYERS)
+def layer_of(package: str, name: str) -> int:
+    """The place in `package` of a module, or of a name in it."""
+    layers, parts = LAYERS[package], name.split(".")[package.count("/") + 1 :]
+    is_route = package.startswith("services/") and "api" in parts
+    return layers.index(parts[0]) if parts and parts[0] in layers and not is_route else len(layers)
 
 
-def find_layer_violations(source: Source) -> Iterator[str]:
-    folder, *below = source.path.split("/")[2:]
-    if below and folder not in BILLING_LAYERS:
-        yield f"{source.path}: give {folder} its place in BILLING_LAYERS"
-    layer = billing_layer(module(source.path))
+def find_layer_violations(package: str, source: Source) -> Iterator[str]:
+    folder, *below = source.path.removeprefix(f"{package}/").split("/")
+    if below and folder not in LAYERS[package]:
+        yield f"{source.path}: give {folder} its place in LAYERS"
+    layer = layer_of(package, module(source.path))
     for _, name in source.imports:
-        if name.startswith("services.billing") and billing_layer(name) > layer:
+        if name.startswith(f"{module(package)}.") and layer_of(package, name) > layer:
             yield f"{source.path} imports {name}, which is above it"
-    if "fastapi.APIRouter" in source.names and layer < len(BILLING_LAYERS):
+    if (
+        package.startswith("services/")
+        and "fastapi.APIRouter" in source.names
+        and layer < len(LAYERS[package])
+    ):
         yield f"{source.path} has routes; move them to api.py"
 
 
-def test_billing_imports_only_downward() -> None:
-    files = map(read_source, sources("services/billing"))
-    assert [found for one in files for found in find_layer_violations(one)] == []
+@pytest.mark.parametrize("package", LAYERS)
+def test_imports_run_only_downward(package: str) -> None:
+    assert set(LAYERS[package]) <= {path.stem for path in (ROOT / package).iterdir()}
+    files = map(read_source, sources(package))
+    assert [found for one in files for found in find_layer_violations(package, one)] == []
+
+
+def test_the_two_projections_know_nothing_of_each_other() -> None:
+    states = f"{module(PROJECTIONS)}.states."
+    others = set(sources(PROJECTIONS)) - set(sources(f"{PROJECTIONS}/states"))
+    assert [path for path in others if any(name.startswith(states) for name in imported(path))] == []
+
+
+def test_no_folder_has_more_than_25_modules() -> None:
+    """More than that cannot be taken in at a glance: give a subject a folder of its own."""
+    sizes = Counter(path.rpartition("/")[0] for path in sources(*PACKAGES) if "/migrations/" not in path)
+    assert {folder for folder, size in sizes.items() if size > 25} == {"cli/commands"}
 
 
 @pytest.mark.parametrize(
@@ -135,17 +160,19 @@ def test_billing_imports_only_downward() -> None:
     ],
 )
 def test_the_layers_catch_offenders_and_unknown_folders(path: str, text: str, is_allowed: bool) -> None:
-    assert any(find_layer_violations(Source(f"services/billing/{path}", text))) != is_allowed
+    source = Source(f"services/billing/{path}", text)
+    assert any(find_layer_violations("services/billing", source)) != is_allowed
 
 
+_REPLAYING = (f"{module(PROJECTIONS)}.", "services.sla.runtime.journal.", "services.sla.audit.")
 MAY_IMPORT = {
     "services.status": (
-        *(f"{module(PROJECTIONS)}.", "services.sla.figures."),
-        *("services.sla.sla_snapshots.", "services.sla.state_store."),
-        *("services.sla.audit.", "services.sla.checkpoints.memory."),  # it builds the evidence that it signs
-        "services.sla.checkpoints.saved_facts.",
+        *_REPLAYING,  # it builds the evidence that it signs
+        *("services.sla.figures.", "services.sla.late_facts."),
+        *("services.sla.runtime.sla_snapshots.", "services.sla.runtime.state_store."),
+        *("services.sla.checkpoints.memory.", "services.sla.checkpoints.saved_facts."),
     ),
-    "services.console": (f"{module(PROJECTIONS)}.", "services.sla.audit."),
+    "services.console": _REPLAYING,
 }
 
 

@@ -41,7 +41,7 @@ USES = {
     "services/probe/web/http2.py": Use(
         "_initialize_content_length", ("h2.stream",), "a52bed21bc71", "tests/probe/web"
     ),
-    "services/sla/consumer_group.py": Use(
+    "services/sla/runtime/consumer_group.py": Use(
         "AbstractPartitionAssignor ConsumerProtocolMemberAssignment ConsumerProtocolMemberMetadata "
         "_coordinator _do_heartbeat faststream.kafka.KafkaBroker",
         (
@@ -115,7 +115,7 @@ USES = {
         "ec7045f26029",
         "tests/shared/kafka/test_topic_reader.py",
     ),
-    "services/sla/fetching/record_runs.py": Use(
+    "services/sla/runtime/fetching/record_runs.py": Use(
         "DefaultRecordBatch MemoryRecords _MemoryRecordsPy _aborted_producers _consume_aborted_up_to "
         "_contains_abort_marker _next_slice _partition_records _read _records _records_iterator _tp "
         "fetcher",

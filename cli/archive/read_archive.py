@@ -10,7 +10,7 @@ from typing import NamedTuple
 from cli.archive.manifest import ArchivedFile, ArchivedPartition, Manifest, read_manifest, utc_day
 from cli.archive.record_files import ArchivedRecord, extend_digest, read_records
 from cli.archive.storage import ArchiveDamaged, Storage
-from services.sla.audit.journal import JournalMissing
+from services.sla.runtime.journal import JournalMissing
 from shared.kafka.blocking_reader import Record, decode_headers
 from shared.topics import JOURNAL, PROBE_RESULTS, Topic
 

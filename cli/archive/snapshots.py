@@ -12,7 +12,7 @@ from hashlib import sha256
 
 from cli.archive.manifest import ArchivedSnapshot, Manifest
 from cli.archive.storage import Storage
-from services.sla.state_store import StateStore, StateUnusable, read_state
+from services.sla.runtime.state_store import StateStore, StateUnusable, read_state
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import SLA_STATE, UPTIME_STATE

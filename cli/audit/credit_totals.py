@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.audit.format_values import format_local_time
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
 from shared.events.codec import decode_entry_with_event
 from shared.money import format_amount

@@ -14,9 +14,9 @@ from rich.console import Console
 from cli.audit.explanation_page import print_explanation
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka, report_waiting
-from services.sla.audit.credit_proof import prove_credit
-from services.sla.audit.explanation import Explanation
-from services.sla.audit.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
+from services.sla.audit.explain.credit_proof import prove_credit
+from services.sla.audit.explain.explanation import Explanation
+from services.sla.audit.explain.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
 from shared.events.codec import encode
 
 _WIDTH = 100

@@ -13,13 +13,13 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.audit.late_facts import HEADING, describe_late_facts
-from services.sla.audit.calculation import describe_limit, earned_amount
-from services.sla.audit.explanation import Explanation, TargetPeriod
-from services.sla.audit.fee_and_cap import FeeLine
+from services.sla.audit.explain.calculation import describe_limit, earned_amount
+from services.sla.audit.explain.explanation import Explanation, TargetPeriod
+from services.sla.audit.explain.fee_and_cap import FeeLine
+from services.sla.audit.explain.late_ticket import TicketLateness
+from services.sla.audit.explain.probe_evidence import ConfirmedChange
 from services.sla.audit.format_values import format_fraction, format_local_time
-from services.sla.audit.late_ticket import TicketLateness
-from services.sla.audit.probe_evidence import ConfirmedChange
-from services.sla.projections.subscriptions import MonthFigures
+from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.locales.durations import format_duration
 from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter

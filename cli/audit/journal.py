@@ -11,10 +11,10 @@ from aiokafka.errors import KafkaError
 from kafka.errors import KafkaError as BlockingKafkaError
 
 from cli.local.find_broker import connect_kafka
+from services.sla.audit.journal_repair import AddedEntry, apply_repair, plan_repair
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.journal_repair import AddedEntry, apply_repair, plan_repair
-from services.sla.journal_writer import now_ms
-from services.sla.projections.sla_projection import JournalCorrupted
+from services.sla.projections.engine.sla_projection import JournalCorrupted
+from services.sla.runtime.journal_writer import now_ms
 from shared.errors import OperatorError
 from shared.events.codec import encode
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error

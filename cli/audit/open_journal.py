@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cli.local.find_broker import connect_kafka
-from services.sla.audit.journal import Journal, KafkaJournal
+from services.sla.runtime.journal import Journal, KafkaJournal
 
 
 def open_journal(archive: str | None) -> Journal:

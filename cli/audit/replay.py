@@ -26,11 +26,11 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.format1.events import decode_any_line
 from cli.format1.locations import readable_archive
-from services.sla.audit.late_facts.facts import Facts
-from services.sla.audit.late_facts.finder import find_late_facts
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from services.sla.projections.uptime_projection import TargetState, apply_probe_event
+from services.sla.late_facts.facts import Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
 from shared.contracts.status.late_facts import LateFact
 from shared.events import DecodedEntry, ProbeEvent
 from shared.events.codec import (
@@ -286,8 +286,8 @@ def _replay_journal(
 ) -> None:
     # A file is replayed without a Kafka client, other processes and logs.
     from cli.audit.open_journal import open_journal
-    from services.sla.audit.journal import KafkaJournal
     from services.sla.audit.partition_replay import new_history, replay_partitions
+    from services.sla.runtime.journal import KafkaJournal
     from shared.runtime import logs
 
     logs.configure()

@@ -10,11 +10,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping
 
-from services.sla.audit.journal import KafkaJournal
-from services.sla.audit.newer_python import find_divergence
-from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
-from services.sla.sla_snapshots import restore_history
-from services.sla.state_store import StateUnusable, read_manifest
+from services.sla.projections.engine.history import EMPTY_DIGEST, History, extend_digest
+from services.sla.runtime.journal import KafkaJournal
+from services.sla.runtime.newer_python import find_divergence
+from services.sla.runtime.sla_snapshots import restore_history
+from services.sla.runtime.state_store import StateUnusable, read_manifest
 from shared.errors import OperatorError
 from shared.events import JournalPosition
 from shared.events.codec import decode_emitted_event

@@ -9,15 +9,15 @@ import click
 from kafka.errors import KafkaError
 from sqlalchemy.exc import SQLAlchemyError
 
-from cli.audit.advice import WHAT_TO_DO
-from cli.audit.findings import Difference, Findings
+from cli.audit.checks.advice import WHAT_TO_DO
+from cli.audit.checks.findings import Difference, Findings
+from cli.audit.checks.whole_chain import ChainOptions, check_chain
 from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
-from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
 from cli.commands.typed_values import TypedValue
 from cli.format1.locations import readable_archive
-from services.sla.projections.sla_projection import JournalCorrupted
+from services.sla.projections.engine.sla_projection import JournalCorrupted
 from shared.errors import OperatorError
 from shared.events.codec import encode
 from shared.locales.plurals import counted

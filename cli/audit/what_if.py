@@ -36,7 +36,7 @@ from shared.events import TermsPublishedV3
 from shared.locales.plurals import plural
 from shared.money import format_amount
 from shared.terms.versions import TermsVersion
-from shared.user_input.spreadsheet_output import as_text_cell
+from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 
 @click.command("what-if")

@@ -14,7 +14,7 @@ from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
 from shared.customer_import.remembered import fetch_options
 from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
 from shared.terms.plan_names import fetch_plans
-from shared.user_input.tables import TableUnreadable
+from shared.user_input.sheets.tables import TableUnreadable
 from shared.user_input.words import fold_text
 
 

@@ -21,15 +21,15 @@ from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord
 from cli.archive.snapshots import FOLDER
 from cli.archive.storage import Storage
 from cli.archive.write_archive import HISTORY, Report
-from cli.audit.published_changes import read_changes
+from cli.audit.checks.published_changes import read_changes
 from cli.format1.converted_history import ConvertedHistory
 from services.sla.audit.missing_entries import MissingEntry, compare_inputs
-from services.sla.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record
-from services.sla.projections.state_codec import STATE_VERSION, encode_states
-from services.sla.projections.uptime_projection import apply_probe_event
-from services.sla.state_store import PIECE_BYTES
-from services.sla.uptime_publisher import SOURCE
-from services.sla.uptime_worker import UptimePartition
+from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
+from services.sla.projections.states.uptime_projection import apply_probe_event
+from services.sla.runtime.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record
+from services.sla.runtime.state_store import PIECE_BYTES
+from services.sla.runtime.uptime_publisher import SOURCE
+from services.sla.runtime.uptime_worker import UptimePartition
 from shared.events import ClockAdvanced, Source
 from shared.events.codec import Undecodable, decode_entry, decode_probe_event, encode
 from shared.kafka.blocking_reader import Record

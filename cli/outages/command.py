@@ -35,7 +35,7 @@ def import_outages(
     from cli.outages.review import review_and_import
     from services.sla.audit.outage_import.table import read_outages
     from services.sla.audit.outage_import.targets import read_known_targets
-    from shared.user_input.tables import MAX_TABLE_BYTES
+    from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
     period = read_period(observed_from, observed_until, zone)
     data = file.read(MAX_TABLE_BYTES + 1)

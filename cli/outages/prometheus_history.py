@@ -21,7 +21,7 @@ from services.probe.prometheus.history import TargetHistory
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.targets import read_known_targets
-from services.sla.projections.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
+from services.sla.projections.states.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
 from shared.contracts.client import STATUS
 from shared.contracts.status.targets import GET_TARGET, LIST_TARGETS
 from shared.errors import OperatorError

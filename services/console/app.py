@@ -36,7 +36,7 @@ from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff.palette import search_screens
 from services.console.staff.request import Console, RequestContext, StaffRequest
 from services.console.staff.screen import find_screens
-from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
 from shared.contracts.client import RequestRefused, ServiceAway
@@ -44,7 +44,7 @@ from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import TokenMissing, service_token
 from shared.settings import KafkaSettings
-from shared.user_input.tables import MAX_TABLE_BYTES
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from shared.web.api import add_health
 from shared.web.api_wrapper import wrap_api
 

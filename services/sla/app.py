@@ -18,12 +18,12 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from services.sla.checkpoints.keeper import keep_checkpoints
-from services.sla.consumer_group import RulesAwareBroker
-from services.sla.gauges import GaugeUpdater
-from services.sla.projections.state_confirmation import BEGINNING_OF_TIME
+from services.sla.projections.states.state_confirmation import BEGINNING_OF_TIME
+from services.sla.runtime.consumer_group import RulesAwareBroker
+from services.sla.runtime.gauges import GaugeUpdater
+from services.sla.runtime.sla_worker import SlaWorker
+from services.sla.runtime.uptime_worker import UptimeWorker
 from services.sla.settings import SlaSettings
-from services.sla.sla_worker import SlaWorker
-from services.sla.uptime_worker import UptimeWorker
 from shared.kafka.permissions import ACCESS
 from shared.kafka.publish import service_broker
 from shared.kafka.security import watch_connection

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 from fractions import Fraction
 
-from services.sla.projections.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared import calendar
 
 

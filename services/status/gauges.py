@@ -13,7 +13,7 @@ from prometheus_client import Gauge
 
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import BudgetGroup
-from services.sla.projections.timeline import NEVER, Timeline
+from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.status import metrics
 from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
 from services.status.history.consumer import EventConsumer

@@ -19,8 +19,8 @@ from shared.customer_import.columns import (
 )
 from shared.customer_import.findings import Finding, finding
 from shared.user_input.errors import TableUnreadable
-from shared.user_input.headers import Column, KnownColumns, find_unit
-from shared.user_input.tables import read_grid, sample_columns
+from shared.user_input.sheets.headers import Column, KnownColumns, find_unit
+from shared.user_input.sheets.tables import read_grid, sample_columns
 from shared.user_input.words import fold_text, nearest
 
 CONTRACT_LENGTH = re.compile(

@@ -22,12 +22,7 @@ from shared.customer_import.columns import (
     TERMS,
     YES_OR_NO,
 )
-from shared.customer_import.derived_values import (
-    derive_end,
-    derive_price,
-    derive_start,
-    derive_term,
-)
+from shared.customer_import.derived_values import derive_end, derive_price, derive_start, derive_term
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.mapping import CONTRACT_LENGTH, SheetColumns
 from shared.events.subscriptions import MAX_PLAN, MAX_PRICE
@@ -43,7 +38,7 @@ from shared.user_input.numbers import (
     read_amount,
     read_currency,
 )
-from shared.user_input.tables import Row, Table, select_columns
+from shared.user_input.sheets.tables import Row, Table, select_columns
 from shared.user_input.words import plain_text, read_choice, read_language
 
 MAX_CONTACTS = 100

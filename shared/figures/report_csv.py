@@ -10,7 +10,7 @@ from typing import get_args
 from shared.choices import Severity
 from shared.contracts.reading import takes_json
 from shared.contracts.status.report import MonthReport, Report, ReportFigures, ReportResponses
-from shared.user_input.spreadsheet_output import as_text_cell
+from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}
 """What stands between cells, and before decimals. A spreadsheet expects those of its computer's region."""

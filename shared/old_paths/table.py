@@ -1,6 +1,18 @@
 """Where everything is today that a release had in another place."""
 
 MODULES = {
+    "cli.audit.advice": "cli.audit.checks.advice",
+    "cli.audit.billing_credits": "cli.audit.checks.billing_credits",
+    "cli.audit.deductions": "cli.audit.checks.deductions",
+    "cli.audit.findings": "cli.audit.checks.findings",
+    "cli.audit.input_events": "cli.audit.checks.input_events",
+    "cli.audit.published_changes": "cli.audit.checks.published_changes",
+    "cli.audit.state_changes": "cli.audit.checks.state_changes",
+    "cli.audit.stripe_prices": "cli.audit.checks.stripe_prices",
+    "cli.audit.topic_source": "cli.audit.checks.topic_source",
+    "cli.audit.uptime_replay": "cli.audit.checks.uptime_replay",
+    "cli.audit.verification": "cli.audit.checks.verification",
+    "cli.audit.whole_chain": "cli.audit.checks.whole_chain",
     "services.billing.accepted_terms": "services.billing.subscriptions.accepted_terms",
     "services.billing.awaited_months": "services.billing.subscriptions.awaited_months",
     "services.billing.change_cache": "services.billing.runtime.change_cache",
@@ -139,7 +151,87 @@ MODULES = {
     "services.console.subscription_tasks": "services.console.screens.today.subscription_tasks",
     "services.console.task": "services.console.staff.task",
     "services.console.terms_comparisons": "services.console.background.terms_comparisons",
+    "services.sla.audit.calculation": "services.sla.audit.explain.calculation",
+    "services.sla.audit.credit_proof": "services.sla.audit.explain.credit_proof",
+    "services.sla.audit.credit_revisions": "services.sla.checkpoints.credit_revisions",
+    "services.sla.audit.explanation": "services.sla.audit.explain.explanation",
+    "services.sla.audit.fee_and_cap": "services.sla.audit.explain.fee_and_cap",
+    "services.sla.audit.journal": "services.sla.runtime.journal",
+    "services.sla.audit.late_facts": "services.sla.late_facts",
+    "services.sla.audit.late_facts.facts": "services.sla.late_facts.facts",
+    "services.sla.audit.late_facts.finder": "services.sla.late_facts.finder",
+    "services.sla.audit.late_facts.outcomes": "services.sla.late_facts.outcomes",
+    "services.sla.audit.late_facts.rebuild": "services.sla.late_facts.rebuild",
+    "services.sla.audit.late_facts.rule": "services.sla.late_facts.rule",
+    "services.sla.audit.late_ticket": "services.sla.audit.explain.late_ticket",
+    "services.sla.audit.location_results": "services.sla.audit.explain.location_results",
+    "services.sla.audit.period_figures": "services.sla.figures.period_figures",
+    "services.sla.audit.probe_evidence": "services.sla.audit.explain.probe_evidence",
+    "services.sla.audit.promise": "services.sla.audit.explain.promise",
+    "services.sla.audit.quick_explanation": "services.sla.audit.explain.quick_explanation",
+    "services.sla.audit.request_sums": "services.sla.audit.explain.request_sums",
+    "services.sla.audit.revision_causes": "services.sla.audit.explain.revision_causes",
+    "services.sla.audit.ungranted_credit": "services.sla.audit.explain.ungranted_credit",
+    "services.sla.consumer_group": "services.sla.runtime.consumer_group",
+    "services.sla.fetching": "services.sla.runtime.fetching",
+    "services.sla.fetching.gzip_batches": "services.sla.runtime.fetching.gzip_batches",
+    "services.sla.fetching.range_reader": "services.sla.runtime.fetching.range_reader",
+    "services.sla.fetching.record_runs": "services.sla.runtime.fetching.record_runs",
+    "services.sla.gauges": "services.sla.runtime.gauges",
+    "services.sla.journal_entries": "services.sla.runtime.journal_entries",
+    "services.sla.journal_repair": "services.sla.audit.journal_repair",
+    "services.sla.journal_routing": "services.sla.runtime.journal_routing",
+    "services.sla.journal_writer": "services.sla.runtime.journal_writer",
+    "services.sla.metrics": "services.sla.runtime.metrics",
+    "services.sla.partition_ownership": "services.sla.runtime.partition_ownership",
+    "services.sla.projections.availability": "services.sla.projections.measures.availability",
+    "services.sla.projections.caps": "services.sla.projections.promises.caps",
+    "services.sla.projections.cohorts": "services.sla.projections.engine.cohorts",
+    "services.sla.projections.credit_amounts": "services.sla.projections.measures.credit_amounts",
+    "services.sla.projections.credit_keys": "services.sla.projections.measures.credit_keys",
+    "services.sla.projections.credits": "services.sla.projections.engine.credits",
+    "services.sla.projections.deadlines": "services.sla.projections.promises.deadlines",
+    "services.sla.projections.failed_requests": "services.sla.projections.measures.failed_requests",
+    "services.sla.projections.fees": "services.sla.projections.measures.fees",
+    "services.sla.projections.findings": "services.sla.projections.engine.findings",
+    "services.sla.projections.held_corrections": "services.sla.projections.engine.held_corrections",
+    "services.sla.projections.history": "services.sla.projections.engine.history",
+    "services.sla.projections.late_credits": "services.sla.projections.promises.late_credits",
+    "services.sla.projections.maintenance": "services.sla.projections.measures.maintenance",
+    "services.sla.projections.outages": "services.sla.projections.promises.outages",
+    "services.sla.projections.periods": "services.sla.projections.measures.periods",
+    "services.sla.projections.probe_records": "services.sla.projections.states.probe_records",
+    "services.sla.projections.quiet_targets": "services.sla.projections.engine.quiet_targets",
+    "services.sla.projections.quorum": "services.sla.projections.states.quorum",
+    "services.sla.projections.quota": "services.sla.projections.promises.quota",
+    "services.sla.projections.resolution": "services.sla.projections.promises.resolution",
+    "services.sla.projections.shared_steps": "services.sla.projections.states.shared_steps",
+    "services.sla.projections.short_outages": "services.sla.projections.engine.short_outages",
+    "services.sla.projections.sla_projection": "services.sla.projections.engine.sla_projection",
+    "services.sla.projections.sorted_dict": "services.sla.projections.measures.sorted_dict",
+    "services.sla.projections.spans": "services.sla.projections.measures.spans",
+    "services.sla.projections.standing_windows": "services.sla.projections.measures.standing_windows",
+    "services.sla.projections.state_codec": "services.sla.projections.states.state_codec",
+    "services.sla.projections.state_confirmation": "services.sla.projections.states.state_confirmation",
+    "services.sla.projections.subscriptions": "services.sla.projections.measures.subscriptions",
+    "services.sla.projections.support_hours": "services.sla.projections.measures.support_hours",
+    "services.sla.projections.target_state": "services.sla.projections.states.target_state",
+    "services.sla.projections.termination": "services.sla.projections.promises.termination",
     "services.sla.projections.terms": "shared.terms.versions",
+    "services.sla.projections.ticket_store": "services.sla.projections.engine.ticket_store",
+    "services.sla.projections.tickets": "services.sla.projections.engine.tickets",
+    "services.sla.projections.timeline": "services.sla.projections.measures.timeline",
+    "services.sla.projections.timeline_store": "services.sla.projections.engine.timeline_store",
+    "services.sla.projections.timers": "services.sla.projections.engine.timers",
+    "services.sla.projections.uptime": "services.sla.projections.promises.uptime",
+    "services.sla.projections.uptime_projection": "services.sla.projections.states.uptime_projection",
+    "services.sla.record_merge": "services.sla.runtime.record_merge",
+    "services.sla.sla_snapshots": "services.sla.runtime.sla_snapshots",
+    "services.sla.sla_worker": "services.sla.runtime.sla_worker",
+    "services.sla.state_store": "services.sla.runtime.state_store",
+    "services.sla.tracing": "services.sla.runtime.tracing",
+    "services.sla.uptime_publisher": "services.sla.runtime.uptime_publisher",
+    "services.sla.uptime_worker": "services.sla.runtime.uptime_worker",
     "services.status.cancellation": "services.status.runtime.cancellation",
     "services.status.consumer": "services.status.history.consumer",
     "services.status.event_publisher": "services.status.publishing.event_publisher",
@@ -190,7 +282,7 @@ MODULES = {
     "shared.event_outbox": "shared.database.event_outbox",
     "shared.failpoints": "shared.runtime.failpoints",
     "shared.format_duration": "shared.locales.durations",
-    "shared.gzip_batches": "services.sla.fetching.gzip_batches",
+    "shared.gzip_batches": "services.sla.runtime.fetching.gzip_batches",
     "shared.header_names": "shared.kafka.header_names",
     "shared.health": "shared.runtime.health",
     "shared.http": "shared.web.api",
@@ -218,9 +310,9 @@ MODULES = {
     "shared.probe_checks": "shared.targets.checks",
     "shared.prometheus_query": "services.probe.prometheus.client",
     "shared.promise_rules": "shared.terms.rules",
-    "shared.range_reader": "services.sla.fetching.range_reader",
+    "shared.range_reader": "services.sla.runtime.fetching.range_reader",
     "shared.read_topic": "shared.kafka.blocking_reader",
-    "shared.record_runs": "services.sla.fetching.record_runs",
+    "shared.record_runs": "services.sla.runtime.fetching.record_runs",
     "shared.service_runner": "shared.runtime.service_runner",
     "shared.stop_signal": "shared.runtime.stop_signal",
     "shared.stored_terms": "shared.terms.store",
@@ -261,6 +353,14 @@ MODULES = {
     "shared.topic_policy": "shared.kafka.topic_policy",
     "shared.topic_reader": "shared.kafka.topic_reader",
     "shared.unconverted": "shared.runtime.unconverted",
+    "shared.user_input.csv_rows": "shared.user_input.sheets.csv_rows",
+    "shared.user_input.headers": "shared.user_input.sheets.headers",
+    "shared.user_input.spreadsheet_output": "shared.user_input.sheets.spreadsheet_output",
+    "shared.user_input.tables": "shared.user_input.sheets.tables",
+    "shared.user_input.work_budget": "shared.user_input.sheets.work_budget",
+    "shared.user_input.xlsx_archive": "shared.user_input.sheets.xlsx_archive",
+    "shared.user_input.xlsx_numbers": "shared.user_input.sheets.xlsx_numbers",
+    "shared.user_input.xlsx_rows": "shared.user_input.sheets.xlsx_rows",
     "shared.webhook_signature": "shared.web.webhook_signature",
 }
 """Modules that have moved."""
@@ -268,7 +368,7 @@ MODULES = {
 NAMES: dict[str, dict[str, str]] = {
     "cli.archive.align_database": {"shared.database.outbox_restore": "NotAligned"},
     "cli.archive.write_archive": {"cli.archive.partition_writer": "MAX_FILE_BYTES MAX_REWRITTEN_BYTES"},
-    "cli.audit.findings": {"shared.locales.plurals": "counted"},
+    "cli.audit.checks.findings": {"shared.locales.plurals": "counted"},
     "cli.commands.budget": {"cli.deprecated": "Row"},
     "cli.commands.invoice": {"cli.deprecated": "print_invoice"},
     "cli.commands.output": {"cli.commands.email": "print_text_record"},
@@ -375,8 +475,8 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.billing.requests.credits": "NewConditions ProposedRevisions Revision",
     },
     "services.billing.overview": {
-        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview",
         "services.billing.deprecated": "KEPT_MS MANY_SUBSCRIPTIONS",
+        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview",
     },
     "services.billing.portal_api": {
         "shared.contracts.billing.portal": (
@@ -467,25 +567,28 @@ NAMES: dict[str, dict[str, str]] = {
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
-    "services.sla.audit.late_facts.rebuild": {
-        "services.sla.audit.late_facts.deprecated": "is_deadline_missed",
-        "services.sla.audit.late_facts.tickets": "rebuild_ticket",
-    },
-    "services.sla.audit.late_facts.rule": {"services.sla.audit.late_facts.deprecated": "TicketChange"},
     "services.sla.checkpoints.contents": {
         "services.sla.checkpoints.deprecated": "Checkpoint pack_checkpoint unpack_state"
     },
-    "services.sla.journal_writer": {
-        "services.sla.journal_entries": "SOURCE",
-        "services.sla.journal_routing": "GLOBAL_TOPICS",
+    "services.sla.late_facts.rebuild": {
+        "services.sla.late_facts.deprecated": "is_deadline_missed",
+        "services.sla.late_facts.tickets": "rebuild_ticket",
     },
-    "services.sla.projections.credit_amounts": {"shared.terms.rules": "started_days"},
-    "services.sla.projections.subscriptions": {
-        "shared.terms.plans": "T",
+    "services.sla.late_facts.rule": {"services.sla.late_facts.deprecated": "TicketChange"},
+    "services.sla.projections.measures.credit_amounts": {"shared.terms.rules": "started_days"},
+    "services.sla.projections.measures.subscriptions": {
         "services.sla.deprecated": "twelfth_rate",
+        "shared.terms.plans": "T",
     },
-    "services.sla.projections.support_hours": {"shared.terms.model": "weekly_minutes"},
-    "services.sla.uptime_worker": {"services.sla.uptime_publisher": "SOURCE"},
+    "services.sla.projections.measures.support_hours": {"shared.terms.model": "weekly_minutes"},
+    "services.sla.projections.promises.outages": {
+        "services.sla.projections.measures.credit_keys": "outage_period"
+    },
+    "services.sla.runtime.journal_writer": {
+        "services.sla.runtime.journal_entries": "SOURCE",
+        "services.sla.runtime.journal_routing": "GLOBAL_TOPICS",
+    },
+    "services.sla.runtime.uptime_worker": {"services.sla.runtime.uptime_publisher": "SOURCE"},
     "services.status.alerts.alert_store": {
         "shared.contracts.status.alerts": "AlertCall EmailState SentAlert"
     },
@@ -518,8 +621,8 @@ NAMES: dict[str, dict[str, str]] = {
     "services.status.site": {
         "services.status.site.model": (
             "Component ComponentOutage ConditionChange Correction DAYS Day Exclusion FailureCause Figure "
-            "Group IMPACTS Incident MONTHS MaintenanceText MaintenanceWindow Month PostedUpdate Quarter "
-            "Site SlaDocument SlaVersion Subject Texts Update in_every_language mark_incidents"
+            "Group IMPACTS Incident MONTHS MaintenanceText MaintenanceWindow Month PostedUpdate Quarter Site "
+            "SlaDocument SlaVersion Subject Texts Update in_every_language mark_incidents"
         ),
         "shared.contracts.status.incidents": "Impact Status",
         "shared.contracts.status.maintenance": "Phase",
@@ -553,6 +656,14 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.support.email.attachments": {"shared.contracts.support.inbox": "Attachment"},
     "services.support.email.outbox": {"shared.contracts.support.outbox": "EmailWithText ListedEmail"},
+    "services.support.help_desks.zammad.apply_delivery": {
+        "services.support.help_desks.zammad.deprecated": "KINDS",
+        "shared.contracts.support.zammad": "DeliveryResult",
+    },
+    "services.support.help_desks.zammad.delivery_record": {
+        "services.support.help_desks.outcomes": "note_outcomes read_outcomes",
+        "services.support.help_desks.zammad.deprecated": "Outcome",
+    },
     "services.support.inbox.api": {"shared.contracts.support.inbox": "DiscardedEmails ErasedMessage"},
     "services.support.inbox.message_queries": {
         "shared.contracts.support.inbox": "Message MessageWithFiles MessageWithText"
@@ -606,14 +717,6 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.support.worklist": "OpenTickets UnclassifiedWork Worklist"
     },
     "services.support.translations": {"shared.locales.durations": "format_duration=format_minutes_nowrap"},
-    "services.support.help_desks.zammad.apply_delivery": {
-        "shared.contracts.support.zammad": "DeliveryResult",
-        "services.support.help_desks.zammad.deprecated": "KINDS",
-    },
-    "services.support.help_desks.zammad.delivery_record": {
-        "services.support.help_desks.outcomes": "note_outcomes read_outcomes",
-        "services.support.help_desks.zammad.deprecated": "Outcome",
-    },
     "services.support.zammad.accounted_time": {
         "services.support.help_desks.zammad.deprecated": "work_events"
     },
@@ -664,8 +767,8 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "shared.kafka": {
         "shared.kafka.blocking_reader": (
-            "BrokerUnreachable Record offsets_since open_reader partition_offsets read_partition "
-            "read_ranges read_topic"
+            "BrokerUnreachable Record offsets_since open_reader partition_offsets read_partition read_ranges "
+            "read_topic"
         ),
         "shared.kafka.dead_letters": "log send_to_dead_letters",
         "shared.kafka.publish": "MAX_EVENT_BYTES send_record service_broker",
@@ -681,17 +784,17 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.support.notifications": "NotificationState",
         "shared.contracts.support.requests.status_notifications": (
             "About ComponentChange ComponentsChanged ConfirmSubscription HistoryCorrected IncidentUpdate "
-            "Link MAX_NAME_LENGTH MAX_NOTIFICATIONS MAX_TEXT_LENGTH MaintenanceUpdate Moment Name "
-            "Paragraphs StatusNotification StatusNotifications"
+            "Link MAX_NAME_LENGTH MAX_NOTIFICATIONS MAX_TEXT_LENGTH MaintenanceUpdate Moment Name Paragraphs "
+            "StatusNotification StatusNotifications"
         ),
     },
     "shared.terms": {
         "shared.terms.model": (
             "Allowance Allowances BUILT_IN BUILT_IN_OUTAGE BUILT_IN_QUOTA BUILT_IN_SUPPORT BUILT_IN_UPTIME "
             "BUILT_IN_VERSION Claim CreditTerms DEFAULT_BRIDGE_HOURS Exact FirstResponseTerms HolidayHours "
-            "Hours Interval Intervals LocalTime Maintenance MaintenanceLimit Minutes OutageTerms PerDay "
-            "Plan PlanName QuotaTerms StartedDay SupportTerms Terms Tier Tiers UptimeTerms WEEKDAYS Week "
-            "ZoneKey check_range minute_of_day minutes_of_allowance weekly_minutes"
+            "Hours Interval Intervals LocalTime Maintenance MaintenanceLimit Minutes OutageTerms PerDay Plan "
+            "PlanName QuotaTerms StartedDay SupportTerms Terms Tier Tiers UptimeTerms WEEKDAYS Week ZoneKey "
+            "check_range minute_of_day minutes_of_allowance weekly_minutes"
         )
     },
     "shared.terms_drafts.field_forms": {

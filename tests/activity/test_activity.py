@@ -8,7 +8,7 @@ import pytest
 from fastapi.routing import iter_route_contexts
 
 from services.billing.tables import EVENT_OUTBOX, activity
-from services.sla.journal_entries import encode_record, read_entry
+from services.sla.runtime.journal_entries import encode_record, read_entry
 from services.status import tables as status_tables
 from shared.activity.actions import ACTIONS
 from shared.activity.published import find_published

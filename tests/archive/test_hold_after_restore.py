@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from cli.archive.hold_after_restore import hold_after_restore
-from cli.audit.invoice_totals import compare_invoice_totals
+from cli.audit.checks.invoice_totals import compare_invoice_totals
 from services.billing.app import issue_and_update_gauges
 from services.billing.restore.invoices import confirm_restore
 from services.billing.settings import BillingSettings

@@ -9,10 +9,10 @@ from decimal import Decimal
 from msgspec import Raw
 from msgspec.structs import replace
 
-from services.sla.audit.credit_revisions import CreditRevision, replay_records
-from services.sla.audit.explanation import Explanation, explain_credit
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.audit.explain.explanation import Explanation, explain_credit
+from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.events import (
     ClockAdvanced,
     CreditGranted,

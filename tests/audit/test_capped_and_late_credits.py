@@ -20,9 +20,9 @@ from services.console.pages.renderer import read_locale, render_page
 from services.console.screens.credits.explanation import add_explanation
 from services.sla.audit import monitoring_gaps
 from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.credit_proof import explain_from_checkpoints
-from services.sla.audit.quick_explanation import ExplainedCredit
-from services.sla.audit.request_sums import RequestSum
+from services.sla.audit.explain.credit_proof import explain_from_checkpoints
+from services.sla.audit.explain.quick_explanation import ExplainedCredit
+from services.sla.audit.explain.request_sums import RequestSum
 from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints

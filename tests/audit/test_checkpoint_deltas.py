@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from services.sla.checkpoints.contents import credit_state, decode_timeline, name_values, pack_interval
 from services.sla.checkpoints.deltas import PastValues, find_deltas
 from services.sla.checkpoints.deprecated import pack_checkpoint, unpack_state
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from tests.audit.test_checkpoints import RECORDS
 from tests.effort import tries
 

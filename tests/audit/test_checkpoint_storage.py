@@ -9,11 +9,11 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from services.sla.audit.credit_proof import explain_from_checkpoints
+from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.checkpoints import keeper, store, writer
 from services.sla.checkpoints.store import CheckpointStore, Listed, Reach, Stored, open_store
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.fetching.range_reader import RangeReader, open_range_reader
+from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
 from shared.events import TargetsObserved
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_reader import TopicReader

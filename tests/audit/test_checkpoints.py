@@ -13,20 +13,20 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.main import app
-from services.sla.audit.credit_proof import explain_from_checkpoints
-from services.sla.audit.credit_revisions import replay_records
-from services.sla.audit.explanation import explain_credit
-from services.sla.audit.present_explanation import explain_present
-from services.sla.audit.quick_explanation import explain_progressively
+from services.sla.audit.explain.credit_proof import explain_from_checkpoints
+from services.sla.audit.explain.explanation import explain_credit
+from services.sla.audit.explain.present_explanation import explain_present
+from services.sla.audit.explain.quick_explanation import explain_progressively
 from services.sla.checkpoints import keeper, segments, store, writer
 from services.sla.checkpoints.contents import credit_state, name_values, pack_index, pack_interval
+from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.deltas import find_deltas
 from services.sla.checkpoints.store import CheckpointReader, Listed, open_store
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.fetching.range_reader import RangeReader, open_range_reader
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from services.sla.state_store import Piece
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
+from services.sla.runtime.state_store import Piece
 from shared.events import (
     ClockAdvanced,
     CreditGranted,

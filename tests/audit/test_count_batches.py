@@ -4,17 +4,17 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.credit_totals import CreditTotals
-from services.sla.audit.credit_proof import explain_from_checkpoints
-from services.sla.audit.credit_revisions import replay_records
 from services.sla.audit.evidence.comparison import find_changes
 from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.audit.explanation import explain_credit
+from services.sla.audit.explain.credit_proof import explain_from_checkpoints
+from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.checkpoints import store
+from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.events.codec import decode_event, decode_line
 from shared.events.count_batches import batch_counts
 from shared.time import MINUTE, SECOND
@@ -23,8 +23,8 @@ from tests.audit.test_checkpoints import record
 from tests.audit.test_evidence import Entries
 from tests.audit.test_evidence_check import evidence, read
 from tests.audit.test_import_batches import late_imports, records_of
-from tests.sla.projections.test_held_corrections import wait
-from tests.sla.projections.test_held_counts import COUNTS, FIRST, closed_november
+from tests.sla.projections.engine.test_held_corrections import wait
+from tests.sla.projections.engine.test_held_counts import COUNTS, FIRST, closed_november
 from tests.sla.story import changed, observed, started
 
 CREDIT = "S-1/uptime/2026-11"

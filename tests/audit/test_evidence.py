@@ -17,10 +17,10 @@ from cli.main import app
 from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.availability import SubscriptionView, availability_between, known_until
-from services.sla.projections.history import History
-from services.sla.projections.outages import find_outages
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import SubscriptionView, availability_between, known_until
+from services.sla.projections.promises.outages import find_outages
 from shared import events
 from shared.contracts.status.late_facts import for_customer
 from shared.events.terms import terms_event

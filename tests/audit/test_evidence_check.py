@@ -19,8 +19,8 @@ from services.sla.audit.evidence.comparison import find_changes
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.evidence.signed_files import read_signed_file
 from services.sla.figures.monthly_list import list_month
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.events.codec import encode, encode_entry
 from shared.events.terms import terms_event
 from shared.security.signatures import public_pem, sign

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from services.sla.audit.evidence import replay_file
 from services.sla.figures import monthly_list
-from services.sla.projections.history import History
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION
-from services.sla.projections.sla_projection import SlaProjection
 from shared import calendar
 from shared.events.codec import encode, encode_entry
 from shared.events.terms import terms_event

@@ -17,8 +17,8 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
 from cli.publish import publish_events
-from services.sla.audit.credit_revisions import JournalledEvent
-from services.sla.audit.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
+from services.sla.audit.explain.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
+from services.sla.checkpoints.credit_revisions import JournalledEvent
 from shared.events import (
     Check,
     CheckOutcome,

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
-from services.sla.audit.credit_revisions import CreditRevision, replay_records
-from services.sla.audit.explanation import CreditNotInJournal, Explanation, explain_credit
+from services.sla.audit.explain.explanation import CreditNotInJournal, Explanation, explain_credit
 from services.sla.audit.format_values import format_fraction, format_local_time
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.events import (
     ClockAdvanced,
     DowntimeCorrected,

@@ -4,21 +4,21 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.credit_totals import CreditTotals
-from services.sla.audit.credit_proof import explain_from_checkpoints
-from services.sla.audit.credit_revisions import replay_records
 from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.audit.explanation import explain_credit
-from services.sla.audit.late_facts.facts import Facts
-from services.sla.audit.late_facts.finder import find_late_facts
+from services.sla.audit.explain.credit_proof import explain_from_checkpoints
+from services.sla.audit.explain.explanation import explain_credit
 from services.sla.checkpoints import store
+from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.late_facts.facts import Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.time import MINUTE, SECOND
 from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import record
 from tests.audit.test_evidence import Entries, facts_in
-from tests.sla.projections.test_held_corrections import DOWN_A, DOWN_B, UP_A, UP_B, customer, wait
+from tests.sla.projections.engine.test_held_corrections import DOWN_A, DOWN_B, UP_A, UP_B, customer, wait
 from tests.sla.story import changed, corrected, in_batch, observed, started
 
 OUTAGE = "S-1/outage/2026-11-09T23:00:00.000Z"

@@ -14,13 +14,13 @@ from sqlalchemy import Engine
 
 from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
-from services.sla.audit.credit_revisions import find_revisions, replay_credit
-from services.sla.audit.explanation import explain_credit
-from services.sla.audit.quick_explanation import explain_from_snapshot, explain_progressively
-from services.sla.projections.history import STATE_VERSION, History, extend_digest
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.sla_snapshots import Snapshot
-from services.sla.state_store import StateStore
+from services.sla.audit.explain.explanation import explain_credit
+from services.sla.audit.explain.quick_explanation import explain_from_snapshot, explain_progressively
+from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
+from services.sla.projections.engine.history import STATE_VERSION, History, extend_digest
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.sla_snapshots import Snapshot
+from services.sla.runtime.state_store import StateStore
 from shared.events import ClockAdvanced, CreditGranted
 from shared.events.codec import encode_state
 from shared.kafka.publish import service_broker

@@ -13,14 +13,14 @@ from msgspec.structs import replace
 from cli.audit.replay import journal_entries, late_facts_of_file
 from cli.main import app
 from services.sla.audit.evidence.results import Results
-from services.sla.audit.late_facts import rebuild
-from services.sla.audit.late_facts.deprecated import is_deadline_missed
-from services.sla.audit.late_facts.facts import Facts
-from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.figures.responses import response_outcome
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.tickets import Tickets
+from services.sla.late_facts import rebuild
+from services.sla.late_facts.deprecated import is_deadline_missed
+from services.sla.late_facts.facts import Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.engine.tickets import Tickets
 from shared import events
 from shared.calendar import local_date
 from shared.contracts.status.late_facts import FieldChange

@@ -15,13 +15,13 @@ from msgspec import to_builtins
 from msgspec.structs import asdict, replace
 
 from cli.audit.replay import journal_entries
-from services.sla.audit.late_facts.facts import Facts
-from services.sla.audit.late_facts.finder import find_late_facts
-from services.sla.audit.late_facts.rule import GRACE_MS
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.credit_keys import granted_credits
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.late_facts.facts import Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.late_facts.rule import GRACE_MS
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
 from shared import events
 from shared.calendar import day_start, local_date
 from shared.events.codec import decode_entry_with_event

@@ -2,7 +2,7 @@
 
 from datetime import date
 
-from cli.audit.deductions import check_deductions
+from cli.audit.checks.deductions import check_deductions
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice
 from shared.money import Amount
 from tests.audit.test_checkpoints import garant

@@ -25,9 +25,9 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.credits.quarantine import list_quarantined
 from services.billing.restore.database import BILLING_DATABASE, book_lost_credits
 from services.billing.tables import closed_months, credit_events, unbooked_events
-from services.sla.audit.newer_python import acceptance_may_differ, find_divergence
-from services.sla.audit.quick_explanation import explain_progressively
-from services.sla.state_store import StateStore
+from services.sla.audit.explain.quick_explanation import explain_progressively
+from services.sla.runtime.newer_python import acceptance_may_differ, find_divergence
+from services.sla.runtime.state_store import StateStore
 from shared.database import read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.events import SubscriptionChanged

@@ -15,7 +15,7 @@ from cli.audit.explanation_page import print_explanation
 from cli.outages.credit_report import credits_as_json, print_credits
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
-from services.sla.audit.explanation import OVER_LIMIT
+from services.sla.audit.explain.explanation import OVER_LIMIT
 from services.sla.audit.terms_comparison import Figures, sum_up_partition
 from shared.events.codec import decode_entry_with_event, encode
 from shared.terms import model as t

@@ -16,7 +16,7 @@ from msgspec import Struct
 from cli.audit.replay import PartitionOutput
 from services.sla.audit.partition_replay import replay_partitions
 from services.sla.audit.worker_processes import ProcessKilled, run_tasks
-from services.sla.projections.sla_projection import JournalCorrupted
+from services.sla.projections.engine.sla_projection import JournalCorrupted
 from shared.kafka.blocking_reader import Record
 from tests.sla.story import Story, close_month, november
 

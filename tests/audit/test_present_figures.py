@@ -8,7 +8,7 @@ import json
 import pytest
 
 from services.console.background import credit_explanations
-from services.sla.audit.quick_explanation import explain_from_snapshot
+from services.sla.audit.explain.quick_explanation import explain_from_snapshot
 from services.sla.checkpoints.writer import update_checkpoints
 from shared.events import ClockAdvanced, DowntimeCorrected
 from shared.locales.locale import LANGUAGES

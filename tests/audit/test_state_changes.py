@@ -9,10 +9,10 @@ import zlib
 import pytest
 from msgspec.structs import replace
 
-from cli.audit.state_changes import compare_states
-from cli.audit.topic_source import Snapshot
-from services.sla.projections.state_codec import STATE_VERSION, encode_states
-from services.sla.projections.uptime_projection import apply_probe_event
+from cli.audit.checks.state_changes import compare_states
+from cli.audit.checks.topic_source import Snapshot
+from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.events import (
     Check,
     CheckOutcome,

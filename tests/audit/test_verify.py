@@ -18,12 +18,12 @@ from click.testing import CliRunner, Result
 from msgspec.structs import replace
 from sqlalchemy import Engine, text
 
-from cli.audit.verification import WHAT_TO_DO
+from cli.audit.checks.verification import WHAT_TO_DO
 from cli.main import app
 from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.database import write_transaction
 from shared.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
 from shared.events.codec import encode

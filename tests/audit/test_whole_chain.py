@@ -19,11 +19,11 @@ from cli.main import app
 from services.billing.credits.ledger import book_credit
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
-from services.sla.audit.credit_revisions import JournalledEvent
-from services.sla.audit.probe_evidence import Vote, find_evidence
-from services.sla.projections.state_codec import STATE_VERSION, encode_states
-from services.sla.projections.uptime_projection import apply_probe_event
-from services.sla.state_store import StateStore
+from services.sla.audit.explain.probe_evidence import Vote, find_evidence
+from services.sla.checkpoints.credit_revisions import JournalledEvent
+from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
+from services.sla.projections.states.uptime_projection import apply_probe_event
+from services.sla.runtime.state_store import StateStore
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
 from shared.events.codec import decode_probe_event, encode, encode_entry

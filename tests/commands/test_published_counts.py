@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cli.audit.published_changes import read_changes
+from cli.audit.checks.published_changes import read_changes
 from cli.publish import Unpublishable, publish_events, publish_lines, read_events
 from services.sla.projections import rules_version
 from shared.clock import wall_clock
@@ -17,7 +17,7 @@ from shared.kafka.permissions import permission_missing
 from shared.time import HOUR, MINUTE, SECOND, Instant
 from shared.topics import JOURNAL, MONTHS, UPTIME_CHANGES
 from tests.sla.other_terms import promise, uptime
-from tests.sla.projections.test_failed_requests import counted
+from tests.sla.projections.measures.test_failed_requests import counted
 from tests.sla.service import published, replayed, sla_service, values
 from tests.sla.story import instant, started
 

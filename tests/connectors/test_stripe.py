@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 from pydantic import SecretStr
 
-from cli.audit.deductions import compare_deductions
+from cli.audit.checks.deductions import compare_deductions
 from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,

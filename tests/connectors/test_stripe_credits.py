@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from pydantic import SecretStr
 from sqlalchemy import update
 
-from cli.audit.deductions import check_deductions
-from cli.audit.verification import WHAT_TO_DO
+from cli.audit.checks.deductions import check_deductions
+from cli.audit.checks.verification import WHAT_TO_DO
 from services.billing.api import build_api
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits

@@ -3,7 +3,7 @@
 import pytest
 from sqlalchemy import update
 
-from cli.audit.deductions import DeductionCheck, check_deductions
+from cli.audit.checks.deductions import DeductionCheck, check_deductions
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import SystemUnreachable

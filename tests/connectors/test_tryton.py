@@ -17,7 +17,7 @@ import requests
 from msgspec.structs import replace
 from pydantic import SecretStr
 
-from cli.audit.deductions import compare_deductions
+from cli.audit.checks.deductions import compare_deductions
 from cli.local.ports import free_port
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.tryton.client import TrytonClient, encode_date

@@ -10,7 +10,7 @@ from services.console.screens.customers.import_report import explain_finding
 from shared.contracts.client import BILLING, SUPPORT
 from shared.customer_import.findings import MESSAGES, Finding
 from shared.locales.locale import LANGUAGES
-from shared.user_input.tables import MAX_TABLE_BYTES
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
 from tests.billing.helper import Billing, billing_database
 from tests.console.conftest import find_accessibility_problems

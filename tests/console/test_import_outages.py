@@ -9,7 +9,7 @@ from fastapi import FastAPI, Response
 from playwright.sync_api import Page, expect
 
 from shared.contracts.client import BILLING, STATUS
-from shared.user_input.tables import MAX_TABLE_BYTES
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.waiting import eventually

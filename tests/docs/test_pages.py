@@ -34,7 +34,7 @@ def anchors(page: Path) -> set[str]:
 
 @pytest.mark.parametrize("page", PAGES, ids=named)
 def test_files_named_in_the_text_exist(page: Path) -> None:
-    """A path in backquotes, like `services/sla/projections/uptime.py` or `tests/platform/test_topics.py`."""
+    """A path in backquotes, like `services/sla/app.py` or `tests/platform/test_topics.py`."""
     for path in re.findall(
         r"`((?:cli|services|shared|tests|bench|deploy|docs)/[\w./-]*\w\.\w+)", page.read_text()
     ):

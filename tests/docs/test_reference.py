@@ -10,8 +10,8 @@ from typing import Any, get_args
 
 import pytest
 
+from cli.audit.checks.verification import WHAT_TO_DO
 from cli.audit.replay import replay_lines
-from cli.audit.verification import WHAT_TO_DO
 from cli.platform.check_home import settings_variables
 from shared import events
 from shared.events.codec import decode_event

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import budget_of
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.standing_windows import time_in_windows
+from services.sla.projections.measures.standing_windows import time_in_windows
 from shared import events
 from shared.terms.model import (
     BUILT_IN,

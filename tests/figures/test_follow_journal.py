@@ -12,9 +12,9 @@ from msgspec import UNSET
 from cli.publish import publish_events
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.history import STATE_VERSION
-from services.sla.sla_snapshots import Snapshot
-from services.sla.state_store import StateStore
+from services.sla.projections.engine.history import STATE_VERSION
+from services.sla.runtime.sla_snapshots import Snapshot
+from services.sla.runtime.state_store import StateStore
 from services.status.figures.follow_journal import follow_journal
 from shared.database import wall_clock
 from shared.errors import Unavailable

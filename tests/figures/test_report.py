@@ -12,9 +12,9 @@ from unittest.mock import patch
 import pytest
 from msgspec.structs import replace
 
-from services.sla.audit.period_figures import month_of_credit
 from services.sla.figures import report_store
-from services.sla.projections.subscriptions import daily_rate
+from services.sla.figures.period_figures import month_of_credit
+from services.sla.projections.measures.subscriptions import daily_rate
 from shared import calendar, events
 from shared.errors import InvalidRequest, NotFound, Unavailable
 from shared.money import parse_amount
@@ -24,7 +24,7 @@ from tests.figures.reported_story import Reported
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
-from tests.sla.projections.test_sla_properties import lines_of
+from tests.sla.projections.engine.test_sla_properties import lines_of
 from tests.sla.story import Story, cancelled, changed, close_month, corrected, november, started, terms_with
 from tests.sla.support_story import answered, logged, opened, subscribed, withdrawn
 

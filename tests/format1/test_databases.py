@@ -25,9 +25,9 @@ from sqlalchemy import NullPool, create_engine, text
 
 from cli.archive.archived_topics import ArchivedTopics
 from cli.archive.storage import Storage
-from cli.audit.billing_credits import compare_billing_credits
+from cli.audit.checks.billing_credits import compare_billing_credits
+from cli.audit.checks.verification import compare_replay
 from cli.audit.replay_progress import ReplayProgress
-from cli.audit.verification import compare_replay
 from cli.format1.backup_folder import list_cuts
 from cli.format1.converted_archive import write_converted_archive
 from cli.format1.converted_history import ConvertedHistory, convert_history

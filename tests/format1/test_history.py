@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from cli.archive.archived_topics import ArchivedTopics
 from cli.archive.storage import ArchiveDamaged, Storage
+from cli.audit.checks.state_changes import compare_states
 from cli.audit.replay import InvalidLine, replay_lines
-from cli.audit.state_changes import compare_states
 from cli.format1.backup_folder import list_cuts
 from cli.format1.converted_archive import write_converted_archive
 from cli.format1.converted_history import convert_history
@@ -20,8 +20,8 @@ from cli.format1.events import RENAMED_EVENTS, convert_event
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.main import app
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
 from shared.events.codec import decode_event
 from shared.topics import CREDITS, JOURNAL, REJECTED, UPTIME_CHANGES
 from tests.format1.old_installation import recorded_replay, unpack_backup, unpack_replay_file

@@ -14,7 +14,7 @@ from prometheus_client import Info
 from prometheus_client.metrics import MetricWrapperBase
 
 import services.billing.metrics
-import services.sla.metrics
+import services.sla.runtime.metrics
 import services.status.metrics
 import services.status.public.health
 import services.support.metrics
@@ -27,7 +27,7 @@ DASHBOARDS = sorted((ROOT / "deploy" / "observability" / "dashboards").glob("*.j
 OPERATIONS = ROOT / "docs" / "operations"
 RUNBOOKS = "https://github.com/garant/garant/blob/main/docs/operations/runbooks/"
 MODULES = (
-    services.sla.metrics,
+    services.sla.runtime.metrics,
     services.billing.metrics,
     services.support.metrics,
     services.status.metrics,

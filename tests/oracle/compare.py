@@ -41,7 +41,7 @@ def replay_with_product(lines: list[dict[str, Any]]) -> list[Event]:
 
 def replay_with_restarts(lines: list[dict[str, Any]]) -> list[Event]:
     """The same from a projection that now and then goes on from its snapshot, without what it had cached."""
-    from services.sla.sla_snapshots import Snapshot
+    from services.sla.runtime.sla_snapshots import Snapshot
     from shared.events.codec import encode_state, state_decoder
     from tests.sla.story import Story
 

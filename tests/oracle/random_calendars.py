@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from services.sla.projections.support_hours import SupportHours
+from services.sla.projections.measures.support_hours import SupportHours
 from shared.events import TermsPublished
 from shared.events.codec import decode_event, encode
 from shared.terms.model import BUILT_IN

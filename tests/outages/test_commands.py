@@ -15,8 +15,8 @@ from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
-from services.sla.audit.journal import has_reached_rules
-from services.sla.journal_entries import RULES as RULES_HEADER
+from services.sla.runtime.journal import has_reached_rules
+from services.sla.runtime.journal_entries import RULES as RULES_HEADER
 from shared.errors import OperatorError
 from shared.events import SubscriptionStarted, TargetStateChanged
 from shared.events.codec import decode_credit, decode_event

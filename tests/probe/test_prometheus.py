@@ -24,7 +24,7 @@ from services.probe.config import Configuration, parse
 from services.probe.prometheus.config import RequestQueries
 from services.probe.prometheus.readings import Reading, read_series, unknown
 from services.probe.prometheus.scrape_votes import ScrapeVotes
-from services.sla.projections.state_confirmation import Effects, TargetStatus, apply_slot
+from services.sla.projections.states.state_confirmation import Effects, TargetStatus, apply_slot
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.probe.test_agent import running
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Literal
 
-from services.sla.projections.uptime_projection import TargetState, UptimeEvent, apply_probe_event
+from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent, apply_probe_event
 from shared.events import (
     Check,
     Evidence,

@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import Any
 
 from cli.local.ports import free_port
-from services.sla.consumer_group import RulesAwareBroker
-from services.sla.gauges import GaugeUpdater
-from services.sla.journal_writer import now_ms
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.sla_worker import SlaWorker
-from services.sla.uptime_worker import UptimeWorker
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.consumer_group import RulesAwareBroker
+from services.sla.runtime.gauges import GaugeUpdater
+from services.sla.runtime.journal_writer import now_ms
+from services.sla.runtime.sla_worker import SlaWorker
+from services.sla.runtime.uptime_worker import UptimeWorker
 from shared.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import service_broker

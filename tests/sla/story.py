@@ -15,8 +15,8 @@ from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared import events
 from shared.events import EmittedEvent, Source
 from shared.events.codec import encode, encode_entry

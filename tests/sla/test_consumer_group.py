@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cli.publish import publish_events
-from services.sla.consumer_group import (
+from services.sla.runtime.consumer_group import (
     NameTaken,
     OwnedPartitions,
     check_instance_name,

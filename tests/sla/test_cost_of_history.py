@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from services.sla.projections import sla_projection
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.uptime_projection import TargetState, apply_probe_event
+from services.sla.projections.engine import sla_projection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
 from shared import events
 from shared.events import Event, ProbeEvent
 from shared.events.codec import encode, encode_entry
@@ -32,7 +32,7 @@ from tests.sla.story import (
     terms_with,
 )
 
-CORE = str(Path(sla_projection.__file__).parent)
+CORE = str(Path(sla_projection.__file__).parents[1])
 START = instant("2026-01-01 00:00")
 MONTH = 30
 SHORT, LONG = 4, 40

@@ -14,9 +14,9 @@ from datetime import date
 from msgspec.structs import replace
 
 from cli.publish import publish_events
-from services.sla.journal_writer import now_ms
-from services.sla.projections.uptime_projection import TargetState, apply_probe_event
-from services.sla.state_store import read_manifest
+from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
+from services.sla.runtime.journal_writer import now_ms
+from services.sla.runtime.state_store import read_manifest
 from shared.events import Check, Event, ProbeResult, TargetDeclared
 from shared.events.codec import decode_probe_event, encode, encode_entry
 from shared.kafka.blocking_reader import read_topic

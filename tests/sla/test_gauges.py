@@ -8,7 +8,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from cli.publish import publish_events
-from services.sla.gauges import update_target_gauges
+from services.sla.runtime.gauges import update_target_gauges
 from shared.events import TargetStateChanged
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings

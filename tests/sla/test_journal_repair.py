@@ -12,11 +12,11 @@ from msgspec.structs import replace
 
 from cli.audit.journal import repair
 from cli.publish import publish_events
+from services.sla.audit.journal_repair import apply_repair, plan_repair
 from services.sla.audit.missing_entries import compare_inputs
-from services.sla.journal_repair import apply_repair, plan_repair
-from services.sla.journal_writer import now_ms
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.journal_writer import now_ms
 from shared.events import RequestsCounted, WorkLogged
 from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_partition
@@ -35,14 +35,7 @@ from tests.librdkafka import Raw, produce
 from tests.sla.service import published, replayed, sla_service, values
 from tests.sla.story import published as terms_published
 from tests.sla.story import terms_with
-from tests.sla.test_other_producers import (
-    answered,
-    deadlines,
-    opened,
-    own_partition,
-    started,
-    write_as_0_1_0,
-)
+from tests.sla.test_other_producers import answered, deadlines, opened, own_partition, started, write_as_0_1_0
 
 pytestmark = pytest.mark.default_partitions
 

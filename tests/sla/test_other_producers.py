@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from cli.publish import publish_events
-from services.sla.journal_entries import RULES, encode_record, read_entry
-from services.sla.journal_writer import now_ms
+from services.sla.runtime.journal_entries import RULES, encode_record, read_entry
+from services.sla.runtime.journal_writer import now_ms
 from shared.events import FirstResponseSent, TermsPublished, TicketOpened
 from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_ranges, read_topic

@@ -15,8 +15,8 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from kafka import KafkaAdminClient
 from kafka.admin import NewTopic
 
-from services.sla.partition_ownership import PartitionOwnership
-from services.sla.state_store import StateStore
+from services.sla.runtime.partition_ownership import PartitionOwnership
+from services.sla.runtime.state_store import StateStore
 from shared.kafka.publish import service_broker
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_reader import RecordsMissing, check_next_offsets
@@ -126,7 +126,7 @@ async def test_an_unchanged_partition_is_saved_once_more_on_request(kafka_settin
     ownership, worker.save = worker.ownership, saved
     ownership.partitions[0] = ownership._stores[0] = Position(5)
     ownership.check_membership = AsyncMock()
-    monkeypatch.setattr("services.sla.partition_ownership.commit_offsets", AsyncMock())
+    monkeypatch.setattr("services.sla.runtime.partition_ownership.commit_offsets", AsyncMock())
     await ownership._save_changed()
     assert saved.await_count == 0
     ownership.save_again([0, 1])

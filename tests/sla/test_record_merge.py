@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from aiokafka import TopicPartition
 
-from services.sla.record_merge import RecordMerge
+from services.sla.runtime.record_merge import RecordMerge
 
 TOPICS = ("subscriptions", "tickets")
 PARTITIONS = [TopicPartition(topic, number) for topic in TOPICS for number in range(3)]

@@ -17,8 +17,8 @@ from aiokafka.record.memory_records import MemoryRecords, _MemoryRecordsPy
 from aiokafka.record.util import calc_crc32c
 from kafka import KafkaProducer
 
-from services.sla.fetching import gzip_batches
-from services.sla.fetching.record_runs import MAX_BYTES, RunReader, _unpack_runs
+from services.sla.runtime.fetching import gzip_batches
+from services.sla.runtime.fetching.record_runs import MAX_BYTES, RunReader, _unpack_runs
 from shared.kafka.topic_reader import READER_OPTIONS, open_consumer
 from shared.topics import PROBE_RESULTS, TICKET_EVENTS
 from tests.librdkafka import CODECS, PADDING, Raw, open_producer, produce, send, wait_for_markers

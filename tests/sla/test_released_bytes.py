@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from services.sla.projections import sla_projection
+from services.sla.projections.engine import sla_projection
 from tests.effort import tries
 from tests.sla.crowded_story import crowded_history
 from tests.sla.story import Story, changed, observed, started, state

@@ -18,7 +18,7 @@ from kafka import KafkaAdminClient
 from kafka.admin import NewTopic
 from msgspec.structs import replace
 
-from services.sla.state_store import MANIFEST_KEY, StateStore
+from services.sla.runtime.state_store import MANIFEST_KEY, StateStore
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import service_broker
 from shared.kafka.security import blocking_arguments

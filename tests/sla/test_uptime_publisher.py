@@ -7,10 +7,10 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaTimeoutError
 
 from cli.publish import publish_events
-from services.sla import partition_ownership, uptime_publisher
-from services.sla.consumer_group import RulesAwareBroker
-from services.sla.partition_ownership import MembershipLost
-from services.sla.uptime_worker import UptimeWorker
+from services.sla.runtime import partition_ownership, uptime_publisher
+from services.sla.runtime.consumer_group import RulesAwareBroker
+from services.sla.runtime.partition_ownership import MembershipLost
+from services.sla.runtime.uptime_worker import UptimeWorker
 from shared.kafka.publish import service_broker
 from shared.time import MINUTE
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE

@@ -5,8 +5,8 @@ import zipfile
 
 import pytest
 
-from shared.user_input.tables import TableUnreadable
-from shared.user_input.xlsx_archive import XmlPart
+from shared.user_input.sheets.tables import TableUnreadable
+from shared.user_input.sheets.xlsx_archive import XmlPart
 from tests.user_input.test_tables import read
 
 TOO_MUCH = "too many cells, empty rows, formats or long texts"

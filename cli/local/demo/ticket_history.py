@@ -16,7 +16,7 @@ from sqlalchemy import Engine
 
 from cli.local.demo.probe_history import Outage
 from cli.local.mail_server import AUTHSERV_ID
-from services.sla.projections.support_hours import SupportHours
+from services.sla.projections.measures.support_hours import SupportHours
 from services.support import backdate
 from services.support.settings import SupportSettings
 from shared import events

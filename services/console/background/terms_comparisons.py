@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from services.sla.audit.journal import KafkaJournal
 from services.sla.audit.terms_comparison import Comparison, compare_terms, overrule_terms
+from services.sla.runtime.journal import KafkaJournal
 from shared.events import TermsPublished
 from shared.events.codec import encode
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks

@@ -25,7 +25,7 @@ from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import CustomerContext, Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
-from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
 from shared.contracts.status.evidence import GET_OWN_EVIDENCE

@@ -12,18 +12,18 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
 from services.sla.audit.recalculation import copy_credits
+from services.sla.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.sla.figures.present_timelines import forecast_timeline
-from services.sla.projections import credits
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.history import History
-from services.sla.projections.periods import month_name, period_of
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.subscriptions import all_targets
-from services.sla.projections.timeline import Timeline
-from services.sla.projections.uptime import next_close
+from services.sla.projections.engine import credits
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.periods import month_name, period_of
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.measures.timeline import Timeline
+from services.sla.projections.promises.uptime import next_close
 from shared import calendar
 from shared.events import CreditCause, CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis

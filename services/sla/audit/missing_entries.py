@@ -7,9 +7,9 @@ from hashlib import blake2b
 
 from msgspec import Struct
 
-from services.sla.journal_entries import CLOCK_ADVANCED, find_problem
-from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
-from services.sla.projections.sla_projection import journal_corrupted
+from services.sla.projections.engine.sla_projection import journal_corrupted
+from services.sla.runtime.journal_entries import CLOCK_ADVANCED, find_problem
+from services.sla.runtime.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
 from shared.events import JournalEntry
 from shared.events.codec import Undecodable, compact, decode_entry, type_of
 from shared.kafka.blocking_reader import NotUtf8, Record

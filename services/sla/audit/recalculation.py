@@ -8,12 +8,12 @@ from copy import copy
 from msgspec import to_builtins
 from msgspec.structs import replace
 
-from services.sla.projections import credit_keys
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.credit_keys import CreditKey
-from services.sla.projections.credits import update_credits
-from services.sla.projections.sorted_dict import set_by_key
-from services.sla.projections.subscriptions import GrantedCredit, SubscriptionHistory
+from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.measures import credit_keys
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import CreditKey
+from services.sla.projections.measures.sorted_dict import set_by_key
+from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
 from shared.calendar import day_start
 from shared.events import Credit
 from shared.money import Amount

@@ -13,10 +13,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.audit.partition_replay import replay_batches, useful_processes
-from services.sla.audit.period_figures import month_of_credit, rights_to_terminate
 from services.sla.audit.worker_processes import run_tasks
+from services.sla.figures.period_figures import month_of_credit, rights_to_terminate
 from services.sla.figures.responses import promised_due_at, resolution_of
-from services.sla.projections.history import History
+from services.sla.projections.engine.history import History
 from shared.calendar import local_date
 from shared.errors import OperatorError
 from shared.events import (
@@ -32,7 +32,7 @@ from shared.terms.model import Terms
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
-    from services.sla.audit.journal import Journal
+    from services.sla.runtime.journal import Journal
 
 
 class Progress(Protocol):

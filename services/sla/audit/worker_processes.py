@@ -20,7 +20,7 @@ Task = Callable[[], Iterator[T]]
 """A generator function without arguments that can be pickled, such as a `functools.partial`."""
 
 CORES = os.cpu_count() or 1
-_MODULES = ("services.sla.audit.journal", "services.sla.audit.partition_replay")
+_MODULES = ("services.sla.runtime.journal", "services.sla.audit.partition_replay")
 _IDLE_S = 120.0
 _starting = threading.Lock()
 _idle_timer: threading.Timer | None = None

@@ -7,7 +7,6 @@ from contextlib import contextmanager, suppress
 
 from msgspec import Struct
 
-from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints.contents import (
     CreditOffsets,
     SavedInterval,
@@ -31,8 +30,9 @@ from services.sla.checkpoints.store import (
     Stored,
     decoding,
 )
-from services.sla.fetching.range_reader import open_range_reader
-from services.sla.projections.history import History
+from services.sla.late_facts.facts import Facts
+from services.sla.projections.engine.history import History
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared.kafka.blocking_reader import Record
 from shared.kafka.permissions import PERMISSION_ERRORS
 from shared.settings import KafkaSettings

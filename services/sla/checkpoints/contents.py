@@ -15,11 +15,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.credit_revisions import target_event
-from services.sla.projections.deadlines import TicketHistory
-from services.sla.projections.history import History
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.timeline import Timeline
+from services.sla.checkpoints.credit_revisions import target_event
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.timeline import Timeline
+from services.sla.projections.promises.deadlines import TicketHistory
 from shared.events.codec import Undecodable, decode_credit, encode_state, state_decoder
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN

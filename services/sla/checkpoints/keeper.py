@@ -24,13 +24,13 @@ from services.sla.checkpoints.commit import replace_catalog
 from services.sla.checkpoints.memory import spare_bytes
 from services.sla.checkpoints.store import CheckpointReader, CheckpointUnusable, open_store
 from services.sla.checkpoints.writer import update_checkpoints
-from services.sla.fetching.range_reader import open_range_reader
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared.runtime import logs
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 
 if TYPE_CHECKING:
-    from services.sla.partition_ownership import PartitionOwnership
+    from services.sla.runtime.partition_ownership import PartitionOwnership
 
 log = structlog.get_logger()
 

@@ -17,15 +17,6 @@ from itertools import groupby
 
 from msgspec.structs import replace
 
-from services.sla.audit.credit_revisions import (
-    CreditRevision,
-    JournalledEvent,
-    ReplayedCredit,
-    RevisionCause,
-    decode_cause,
-    revisions_in,
-    target_event,
-)
 from services.sla.checkpoints.contents import (
     COMMON,
     SUBSCRIPTION,
@@ -38,15 +29,24 @@ from services.sla.checkpoints.contents import (
     unpack_events,
     unpack_target_events,
 )
+from services.sla.checkpoints.credit_revisions import (
+    CreditRevision,
+    JournalledEvent,
+    ReplayedCredit,
+    RevisionCause,
+    decode_cause,
+    revisions_in,
+    target_event,
+)
 from services.sla.checkpoints.deltas import PastValues
 from services.sla.checkpoints.saved_facts import load_account_facts
 from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
-from services.sla.fetching.range_reader import open_range_reader
-from services.sla.projections.deadlines import TicketHistory
-from services.sla.projections.history import History, extend_digest
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.subscriptions import all_targets
+from services.sla.projections.engine.history import History, extend_digest
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.promises.deadlines import TicketHistory
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared import events
 from shared.events import DecodedEntry, JournalPosition
 from shared.events.codec import (

@@ -5,10 +5,10 @@ from __future__ import annotations
 import zlib
 from contextlib import suppress
 
-from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, decoding
-from services.sla.fetching.range_reader import open_range_reader
+from services.sla.late_facts.facts import Facts
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared.events.codec import state_decoder
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL

@@ -16,7 +16,6 @@ from hashlib import sha256
 import msgspec
 import structlog
 
-from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints import store as stores
 from services.sla.checkpoints.commit import commit_round
 from services.sla.checkpoints.contents import (
@@ -44,9 +43,10 @@ from services.sla.checkpoints.store import (
     decoding,
     open_store,
 )
-from services.sla.fetching.range_reader import open_range_reader
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.late_facts.facts import Facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.fetching.range_reader import open_range_reader
 from shared.events import CreditGranted
 from shared.events.codec import encode_state, state_decoder
 from shared.kafka.blocking_reader import Record

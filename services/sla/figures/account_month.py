@@ -13,7 +13,9 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
 from services.sla.figures.target_states import present_states
 from services.sla.figures.ticket_journal import TicketJournal
-from services.sla.projections.availability import (
+from services.sla.projections.engine.findings import count_outages, findings_since
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import (
     Availability,
     Span,
     SubscriptionView,
@@ -21,15 +23,13 @@ from services.sla.projections.availability import (
     month_bounds,
     target_periods,
 )
-from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
-from services.sla.projections.findings import count_outages, findings_since
-from services.sla.projections.history import History
-from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import has_window, idle_time, month_name, period_bounds
-from services.sla.projections.quota import count_work
-from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
-from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at, figures_between
+from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.measures.periods import has_window, idle_time, month_name, period_bounds
+from services.sla.projections.measures.subscriptions import MonthFigures, SubscriptionHistory
+from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
+from services.sla.projections.promises.outages import find_outages
+from services.sla.projections.promises.quota import count_work
+from services.sla.projections.promises.uptime import closes_at, figures_between
 from shared import calendar
 from shared.contracts.status.account_month import (
     AccountMonth,

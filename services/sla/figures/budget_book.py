@@ -16,11 +16,11 @@ from services.sla.figures.budget_prices import Payer, payer_under
 from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
 from services.sla.figures.present_timelines import measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.history import History
-from services.sla.projections.late_credits import growing_since
-from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
-from services.sla.projections.timeline import NEVER, TimelineState
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.measures.timeline import NEVER, TimelineState
+from services.sla.projections.promises.late_credits import growing_since
 from shared import calendar, events
 from shared.errors import Unavailable
 from shared.terms.model import PerDay

@@ -12,13 +12,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.figures.consequences import has_credit_limits, period_credit
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.caps import apply_caps
-from services.sla.projections.credit_amounts import CreditAmount
-from services.sla.projections.credit_keys import CreditKey
-from services.sla.projections.late_credits import growing_since, late_credits
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.uptime import next_close
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_amounts import CreditAmount
+from services.sla.projections.measures.credit_keys import CreditKey
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.promises.caps import apply_caps
+from services.sla.projections.promises.late_credits import growing_since, late_credits
+from services.sla.projections.promises.uptime import next_close
 from shared import calendar
 from shared.money import Amount, round_half_up
 from shared.terms.plans import ByDate

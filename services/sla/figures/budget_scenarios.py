@@ -9,14 +9,19 @@ from decimal import Decimal
 from msgspec import Struct
 
 from services.sla.figures.consequences import period_key
-from services.sla.projections.availability import DOWN_STATES, Span, SubscriptionView
-from services.sla.projections.credit_amounts import CreditAmount, DownSpan, clip, total_ms
-from services.sla.projections.credit_keys import CreditKey, outage_key
-from services.sla.projections.findings import count_outages
-from services.sla.projections.outages import counted_downtime, find_outages, outage_credit, terms_of_outage
-from services.sla.projections.periods import period_bounds
-from services.sla.projections.spans import join_equal
-from services.sla.projections.uptime import Shortfall, shortfall_credit
+from services.sla.projections.engine.findings import count_outages
+from services.sla.projections.measures.availability import DOWN_STATES, Span, SubscriptionView
+from services.sla.projections.measures.credit_amounts import CreditAmount, DownSpan, clip, total_ms
+from services.sla.projections.measures.credit_keys import CreditKey, outage_key
+from services.sla.projections.measures.periods import period_bounds
+from services.sla.projections.measures.spans import join_equal
+from services.sla.projections.promises.outages import (
+    counted_downtime,
+    find_outages,
+    outage_credit,
+    terms_of_outage,
+)
+from services.sla.projections.promises.uptime import Shortfall, shortfall_credit
 from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
 from shared.terms.rules import allowed_downtime, excluded_is_up, measured_time
 from shared.time import HOUR, MINUTE

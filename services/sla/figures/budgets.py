@@ -23,22 +23,34 @@ from services.sla.figures.budget_prices import (
 from services.sla.figures.budget_scenarios import Scenarios
 from services.sla.figures.present_timelines import forecast_timeline, lasting_until, measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.availability import (
+from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import (
     Availability,
     SubscriptionView,
     availability_between,
     target_periods,
 )
-from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
-from services.sla.projections.credit_keys import outage_key
-from services.sla.projections.failed_requests import counts_between
-from services.sla.projections.findings import findings_since
-from services.sla.projections.history import History
-from services.sla.projections.outages import counted_downtime, outage_credit, terms_of_outage
-from services.sla.projections.periods import has_window, idle_time, month_name, period_bounds, period_of
-from services.sla.projections.subscriptions import SubscriptionHistory, all_targets, is_active
-from services.sla.projections.timeline import NEVER, Timeline, TimelineState, add_correction, spans_between
-from services.sla.projections.uptime import figures_between
+from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.measures.credit_keys import outage_key
+from services.sla.projections.measures.failed_requests import counts_between
+from services.sla.projections.measures.periods import (
+    has_window,
+    idle_time,
+    month_name,
+    period_bounds,
+    period_of,
+)
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets, is_active
+from services.sla.projections.measures.timeline import (
+    NEVER,
+    Timeline,
+    TimelineState,
+    add_correction,
+    spans_between,
+)
+from services.sla.projections.promises.outages import counted_downtime, outage_credit, terms_of_outage
+from services.sla.projections.promises.uptime import figures_between
 from shared import calendar
 from shared.contracts.answer import pydantic_model
 from shared.contracts.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime

@@ -5,22 +5,22 @@ from __future__ import annotations
 from datetime import date, timedelta
 
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.availability import SubscriptionView, month_bounds
-from services.sla.projections.caps import apply_caps
-from services.sla.projections.credit_amounts import CreditAmount
-from services.sla.projections.credit_keys import (
+from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.measures.availability import SubscriptionView, month_bounds
+from services.sla.projections.measures.credit_amounts import CreditAmount
+from services.sla.projections.measures.credit_keys import (
     CreditKey,
     granted_credits,
     month_key,
     outage_key,
     quarter_key,
 )
-from services.sla.projections.findings import findings_since
-from services.sla.projections.late_credits import late_credits
-from services.sla.projections.outages import outage_credit
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.termination import right_to_terminate
-from services.sla.projections.uptime import shortfall_credit
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.promises.caps import apply_caps
+from services.sla.projections.promises.late_credits import late_credits
+from services.sla.projections.promises.outages import outage_credit
+from services.sla.projections.promises.termination import right_to_terminate
+from services.sla.projections.promises.uptime import shortfall_credit
 from shared import calendar
 from shared.contracts.status.account_month import Consequences, TerminationRight, ZeroCredit
 from shared.terms.model import PerDay

@@ -6,13 +6,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 
-from services.sla.projections.availability import SubscriptionView, availability_between, month_bounds
-from services.sla.projections.credit_amounts import clip, total_ms
-from services.sla.projections.credit_keys import granted_credits
-from services.sla.projections.findings import findings_since
-from services.sla.projections.history import History
-from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import month_name
+from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import (
+    SubscriptionView,
+    availability_between,
+    month_bounds,
+)
+from services.sla.projections.measures.credit_amounts import clip, total_ms
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.periods import month_name
+from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.rules_version import RULES_VERSION
 from shared.calendar import quarter_name, tzdata_version
 from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict

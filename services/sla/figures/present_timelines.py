@@ -7,7 +7,12 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from services.sla.projections.timeline import NEVER, Timeline, add_correction, observation_reaches_back_to
+from services.sla.projections.measures.timeline import (
+    NEVER,
+    Timeline,
+    add_correction,
+    observation_reaches_back_to,
+)
 from shared.events import DowntimeCorrected
 from shared.time import DAY, MINUTE, Instant
 

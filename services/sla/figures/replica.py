@@ -15,10 +15,10 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.late_facts.facts import Fact, Facts
-from services.sla.audit.late_facts.finder import find_late_facts
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.late_facts.facts import Fact, Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.contracts.status.late_facts import LateFact
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened

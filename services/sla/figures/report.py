@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from services.sla.figures.report_store import ReportStore, StoredAccount, month_number
 from services.sla.figures.report_tally import Tally, figures_of, sum_tallies
-from services.sla.projections.periods import month_name
+from services.sla.projections.measures.periods import month_name
 from shared.calendar import add_months
 from shared.contracts.status.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
 from shared.errors import InvalidRequest, NotFound

@@ -7,18 +7,18 @@ from collections.abc import Iterator
 from datetime import date
 from fractions import Fraction
 
-from services.sla.audit.period_figures import month_of_period
+from services.sla.figures.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
 from services.sla.figures.responses import resolution_of, response_outcome
 from services.sla.figures.ticket_journal import TicketJournal
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.credit_keys import granted_credits
-from services.sla.projections.fees import fee_between
-from services.sla.projections.history import History
-from services.sla.projections.periods import has_window
-from services.sla.projections.quota import count_work
-from services.sla.projections.subscriptions import SubscriptionHistory
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.fees import fee_between
+from services.sla.projections.measures.periods import has_window
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.promises.quota import count_work
 from shared import calendar
 from shared.money import round_half_up
 from shared.terms.credit_periods import is_credit_promised

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_months import Months, tally_account
 from services.sla.figures.report_tally import Tally
-from services.sla.projections.history import History
+from services.sla.projections.engine.history import History
 from shared import calendar
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, TermsPublished

@@ -9,7 +9,7 @@ from typing import Any, get_args
 
 from msgspec import Struct
 
-from services.sla.projections.uptime import format_percent
+from services.sla.projections.promises.uptime import format_percent
 from shared.contracts.status.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
 from shared.events import Severity
 from shared.money import format_amount, round_half_up

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from services.sla.projections.deadlines import TicketHistory
-from services.sla.projections.timeline import NEVER
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.deadlines import TicketHistory
 from shared.contracts.status.account_month import Resolution, ResponseOutcome
 from shared.terms.versions import TermsVersions
 

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from services.sla.audit.late_facts.facts import Fact
-from services.sla.audit.late_facts.tickets import rebuild_ticket
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.history import History
-from services.sla.projections.tickets import Tickets
-from services.sla.projections.timeline import NEVER
+from services.sla.late_facts.facts import Fact
+from services.sla.late_facts.tickets import rebuild_ticket
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.tickets import Tickets
+from services.sla.projections.measures.timeline import NEVER
 from shared.contracts.status.account_month import SeverityChange, TicketChanges
 from shared.contracts.support.help_desks import NO_SLA
 from shared.events import FirstResponseSent, SeverityChanged, TicketOpened, TicketWithdrawn

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.subscriptions import is_active
+from services.sla.projections.measures.subscriptions import is_active
 from shared.calendar import local_date
 from shared.contracts.support.staff_alerts import Dependents
 from shared.errors import Unavailable

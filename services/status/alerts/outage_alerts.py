@@ -13,7 +13,7 @@ from msgspec import Struct
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_prices import Payer
 from services.sla.figures.budgets import BudgetGroup, TimeBudget
-from services.sla.projections.credit_amounts import total_ms
+from services.sla.projections.measures.credit_amounts import total_ms
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.recent_outages import TargetOutages

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.timeline import Timeline, TimelineState, spans_between
+from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.status.alerts.checkpoints import (
     STALE_MS,
     Checkpoints,

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from services.sla.figures.consequences import recent_months, termination_right
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.history import History
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import SubscriptionView
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached
 from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
 from shared.events import EmittedEvent, MonthClosed

@@ -16,12 +16,12 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import UNSET
 
-from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints.saved_facts import read_saved_facts
 from services.sla.figures.replica import JournalReplica
-from services.sla.projections.history import STATE_VERSION, History
-from services.sla.sla_snapshots import decode_snapshot
-from services.sla.state_store import StateStore
+from services.sla.late_facts.facts import Facts
+from services.sla.projections.engine.history import STATE_VERSION, History
+from services.sla.runtime.sla_snapshots import decode_snapshot
+from services.sla.runtime.state_store import StateStore
 from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.clock import Clock
 from shared.errors import OperatorError

@@ -14,14 +14,14 @@ from itertools import groupby
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.projections.availability import (
+from services.sla.projections.measures.availability import (
     Span,
     SubscriptionView,
     availability_between,
     month_bounds,
 )
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.timeline import NEVER, Timeline
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.status.history.conditions import (
     SHORT_GAP_MS,
     ConditionSpan,

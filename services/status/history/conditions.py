@@ -11,9 +11,14 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from hashlib import sha256
 
-from services.sla.projections import outages
-from services.sla.projections.availability import Availability, Span, SubscriptionView, availability_between
-from services.sla.projections.credit_amounts import total_ms
+from services.sla.projections.measures.availability import (
+    Availability,
+    Span,
+    SubscriptionView,
+    availability_between,
+)
+from services.sla.projections.measures.credit_amounts import total_ms
+from services.sla.projections.promises import outages
 from services.status.history.target_history import (
     TargetHistory,
     causes_between,

@@ -14,7 +14,8 @@ from datetime import date
 from msgspec.structs import replace
 
 from services.sla.figures.present_timelines import staying_up
-from services.sla.projections.availability import (
+from services.sla.projections.engine.findings import count_outages
+from services.sla.projections.measures.availability import (
     DOWN_STATES,
     EXCLUDED_STATES,
     UNMEASURED_STATES,
@@ -25,12 +26,11 @@ from services.sla.projections.availability import (
     availability_between,
     month_bounds,
 )
-from services.sla.projections.findings import count_outages
-from services.sla.projections.maintenance import maintenance_rule
-from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import ends_quarter, period_bounds
-from services.sla.projections.spans import join_equal
-from services.sla.projections.uptime import figures_between
+from services.sla.projections.measures.maintenance import maintenance_rule
+from services.sla.projections.measures.periods import ends_quarter, period_bounds
+from services.sla.projections.measures.spans import join_equal
+from services.sla.projections.promises.outages import find_outages
+from services.sla.projections.promises.uptime import figures_between
 from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
 from shared.terms.model import Terms, Tiers, UptimeTerms

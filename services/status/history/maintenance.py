@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from services.sla.projections.timeline import NEVER, PlannedMaintenance
+from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.projections.timeline import NEVER, extend_observation
+from services.sla.projections.measures.timeline import NEVER, extend_observation
 from services.status.alerts.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.figures import decides_credits, first_month_needed

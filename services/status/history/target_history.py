@@ -13,8 +13,8 @@ from functools import lru_cache
 import msgspec
 from msgspec import Struct
 
-from services.sla.projections.failed_requests import add_count, check_count
-from services.sla.projections.timeline import (
+from services.sla.projections.measures.failed_requests import add_count, check_count
+from services.sla.projections.measures.timeline import (
     NEVER,
     Timeline,
     add_correction,

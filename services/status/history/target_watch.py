@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from hashlib import sha256
 
-from services.sla.projections.timeline import NEVER
+from services.sla.projections.measures.timeline import NEVER
 from services.status.history.target_history import TargetHistory
 
 

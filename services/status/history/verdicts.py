@@ -13,8 +13,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.contracts.status.terms import Verdict
 from shared.events import AnyTermsPublished, EventRejected, Source, TermsPublished
 from shared.events.codec import decode_entry_with_event

@@ -16,7 +16,7 @@ from typing import Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.projections.uptime import format_percent
+from services.sla.projections.promises.uptime import format_percent
 from shared.calendar import local_date, month_of
 from shared.contracts.status.incidents import Impact, Status
 from shared.contracts.status.maintenance import Phase

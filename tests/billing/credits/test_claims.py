@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cli.audit.billing_credits import compare_billing_credits
+from cli.audit.checks.billing_credits import compare_billing_credits
 from cli.outages.credit_report import print_credits
 from services.billing import metrics
 from services.billing.app import issue_and_update_gauges

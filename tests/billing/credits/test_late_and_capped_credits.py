@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
-from cli.audit.billing_credits import _compare_approvals
+from cli.audit.checks.billing_credits import _compare_approvals
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.documents.pdf import render_factur_x
 from shared.errors import InvalidRequest

@@ -12,7 +12,7 @@ from typing import get_args
 
 import pytest
 
-from cli.audit.billing_credits import compare_billing_credits
+from cli.audit.checks.billing_credits import compare_billing_credits
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances

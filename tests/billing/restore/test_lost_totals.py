@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec import structs
 
-from cli.audit.invoice_totals import compare_invoice_totals
+from cli.audit.checks.invoice_totals import compare_invoice_totals
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.settlements import settle_credit

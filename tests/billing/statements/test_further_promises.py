@@ -8,7 +8,7 @@ from tests.billing.credits.test_late_and_capped_credits import capped_terms, lat
 from tests.billing.statement_services import statement_services
 from tests.billing.statements.test_statements import read
 from tests.sla.other_terms import publish
-from tests.sla.projections.test_failed_requests import counted
+from tests.sla.projections.measures.test_failed_requests import counted
 from tests.sla.story import instant, started
 from tests.sla.support_story import answered, opened, severity
 from tests.stored_terms import store_terms

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from fastapi.testclient import TestClient
 
-from cli.audit.stripe_prices import compare_with_stripe
+from cli.audit.checks.stripe_prices import compare_with_stripe
 from services.billing.api import build_api
 from services.billing.stripe_sync.apply import apply_next
 from services.billing.stripe_sync.jobs import sync_round

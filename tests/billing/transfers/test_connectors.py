@@ -19,8 +19,8 @@ import pytest
 from pydantic import SecretStr
 from sqlalchemy import delete, text
 
-from cli.audit.deductions import compare_deductions
-from cli.audit.verification import WHAT_TO_DO
+from cli.audit.checks.deductions import compare_deductions
+from cli.audit.checks.verification import WHAT_TO_DO
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import Connector

@@ -14,7 +14,7 @@ from confluent_kafka import TopicPartition as Place
 from confluent_kafka.admin import AdminClient
 from kafka import TopicPartition as BlockingPartition
 
-from services.sla.fetching.record_runs import RunReader
+from services.sla.runtime.fetching.record_runs import RunReader
 from shared.kafka import idle_fetches
 from shared.kafka.blocking_reader import open_reader, partition_offsets, read_partition, read_topic
 from shared.kafka.ordered_producer import _producer

@@ -13,7 +13,7 @@ from services.console.portal.pages.lists import After, read_list, read_with_acco
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
-from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
 from shared.contracts.billing.portal import (

@@ -12,7 +12,7 @@ from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
 from shared.contracts.billing.credits import (

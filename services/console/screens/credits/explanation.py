@@ -14,11 +14,11 @@ from msgspec import Struct
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
-from services.sla.audit.calculation import calculation_steps, earned_amount
-from services.sla.audit.explanation import OVER_LIMIT, Explanation
-from services.sla.audit.fee_and_cap import FeeLine
+from services.sla.audit.explain.calculation import calculation_steps, earned_amount
+from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
+from services.sla.audit.explain.fee_and_cap import FeeLine
+from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
-from services.sla.audit.promise import word_promise
 from shared.contracts.billing.credits import CreditRecordResponse
 from shared.contracts.billing.portal import OwnCreditRecord
 from shared.contracts.reading import takes_json

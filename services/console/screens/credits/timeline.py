@@ -12,8 +12,8 @@ from fractions import Fraction
 from msgspec import Struct
 
 from services.console.pages.context import PageContext
-from services.sla.audit.explanation import Explanation
-from services.sla.audit.quick_explanation import ExplainedCredit
+from services.sla.audit.explain.explanation import Explanation
+from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
 from shared.money import format_amount, round_half_up
 from shared.time import DAY, HOUR, SECOND

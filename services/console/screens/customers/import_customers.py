@@ -36,7 +36,7 @@ from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
 from shared.errors import OperatorError
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.numbers import read_currency
-from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
 log = structlog.get_logger()
 

@@ -23,7 +23,7 @@ from shared.errors import OperatorError
 from shared.locales.locale import Locale
 from shared.user_input.dates import read_moment
 from shared.user_input.errors import UnreadableValue
-from shared.user_input.tables import MAX_TABLE_BYTES
+from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 
 
 @SCREEN.get("/outages/import")

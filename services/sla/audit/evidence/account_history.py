@@ -9,14 +9,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.audit.evidence.results import Results, apply_entry
-from services.sla.audit.journal import Journal
-from services.sla.journal_entries import RULES
-from services.sla.journal_routing import JournalRoutes
-from services.sla.projections.held_corrections import HeldEvent
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.timeline import NEVER
+from services.sla.projections.engine.held_corrections import HeldEvent
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.runtime.journal import Journal
+from services.sla.runtime.journal_entries import RULES
+from services.sla.runtime.journal_routing import JournalRoutes
 from shared import events
 from shared.events.codec import decode_entry_with_event
 from shared.time import Instant

@@ -17,10 +17,14 @@ from msgspec.structs import replace
 from services.sla.audit.evidence.signed_files import SignedFile, apply_lines
 from services.sla.audit.format_values import format_local_time
 from services.sla.figures.monthly_list import list_month
-from services.sla.projections.availability import Availability, SubscriptionView, availability_between
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.timeline import Timeline, record_state
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import (
+    Availability,
+    SubscriptionView,
+    availability_between,
+)
+from services.sla.projections.measures.timeline import Timeline, record_state
 from shared import events
 from shared.calendar import local_date
 from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 
-from services.sla.projections.timeline import Timeline, record_state
+from services.sla.projections.measures.timeline import Timeline, record_state
 from shared.events import State
 
 

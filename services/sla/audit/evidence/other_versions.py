@@ -13,8 +13,8 @@ from msgspec.structs import asdict, replace
 
 from services.sla.audit.evidence.comparison import ZONE_SHIFT_MS, Change, find_revised
 from services.sla.audit.evidence.signed_files import SignedFile, apply_lines
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.calendar import day_start, tzdata_version
 from shared.contracts.status.monthly_list import SignedOutage
 from shared.events import ReplayLine

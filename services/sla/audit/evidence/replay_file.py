@@ -18,11 +18,11 @@ from services.sla.audit.evidence.account_history import (
 from services.sla.audit.evidence.account_lines import account_lines, name_targets, terms_lines
 from services.sla.audit.evidence.results import Results, differences
 from services.sla.audit.evidence.target_lines import target_lines
-from services.sla.audit.journal import Journal, KafkaJournal
 from services.sla.audit.worker_processes import run_tasks
-from services.sla.projections.history import History
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.runtime.journal import Journal, KafkaJournal
 from shared import events
 from shared.calendar import tzdata_version
 from shared.errors import OperatorError

@@ -6,7 +6,7 @@ from datetime import date
 
 from msgspec import Struct
 
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared import events
 
 

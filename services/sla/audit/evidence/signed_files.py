@@ -13,8 +13,8 @@ from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from services.sla.figures.monthly_list import list_month
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.contracts.status.monthly_list import ATTACHMENT, TZDATA_VERSION, MonthlyList
 from shared.errors import OperatorError
 from shared.events import EventRejected, ReplayLine

@@ -17,13 +17,13 @@ from msgspec.structs import replace
 from services.sla.audit.evidence.account_history import AccountHistory, Line, StatedLine, replay_contracts
 from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
-from services.sla.audit.journal import Journal
-from services.sla.audit.late_facts.facts import ProbeWatch
-from services.sla.audit.late_facts.service_times import cut_out, extend_times
-from services.sla.projections.credit_amounts import clip
-from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.timeline import NEVER, add_correction
+from services.sla.late_facts.facts import ProbeWatch
+from services.sla.late_facts.service_times import cut_out, extend_times
+from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.timeline import NEVER, add_correction
+from services.sla.runtime.journal import Journal
 from shared import events
 from shared.events.codec import decode_entry, decode_entry_with_event
 from shared.kafka.cloudevents import ORIGIN

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from services.sla.audit.outage_import.plan import ObservedSpan
-from services.sla.projections.held_corrections import HeldCorrections
+from services.sla.projections.engine.held_corrections import HeldCorrections
 from shared.events import DowntimeCorrected, ImportBatch
 
 

@@ -16,8 +16,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
 from shared.events import ImportBatch, State
 from shared.terms.versions import TermsVersions

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
-from services.sla.audit.journal import KafkaJournal, has_reached_rules
 from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
 from services.sla.audit.present_history import open_histories
-from services.sla.projections.timeline import Timeline
+from services.sla.projections.measures.timeline import Timeline
+from services.sla.runtime.journal import KafkaJournal, has_reached_rules
 from shared.contracts.client import ServiceClient
 from shared.contracts.status.targets import IMPORT_CORRECTIONS
 from shared.errors import OperatorError

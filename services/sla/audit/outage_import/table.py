@@ -22,7 +22,7 @@ from shared.events import State
 from shared.user_input.dates import find_date_order, read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.tables import Row, Table, TableUnreadable, read_table
+from shared.user_input.sheets.tables import Row, Table, TableUnreadable, read_table
 from shared.user_input.words import fold_text, read_choice
 
 COLUMNS = {

@@ -14,11 +14,11 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from shared.money import Amount
-from shared.user_input.csv_rows import CsvRow, find_header, split_lines, split_rows
 from shared.user_input.errors import TableUnreadable, UnreadableValue
-from shared.user_input.headers import KnownColumns
 from shared.user_input.numbers import read_amount
-from shared.user_input.spreadsheet_output import as_text_cell, from_text_cell
+from shared.user_input.sheets.csv_rows import CsvRow, find_header, split_lines, split_rows
+from shared.user_input.sheets.headers import KnownColumns
+from shared.user_input.sheets.spreadsheet_output import as_text_cell, from_text_cell
 from shared.user_input.text_files import BOM, find_encoding
 
 SheetRow = CsvRow

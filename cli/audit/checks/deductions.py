@@ -1,0 +1,236 @@
+"""Compares the ledger with what other billing systems say that they deducted.
+
+Each deduction is compared with the system that made it, which after a switch is not the one in use.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from datetime import UTC, date, datetime
+from typing import Any, cast
+
+from msgspec import Struct
+from sqlalchemy import Engine, Row
+
+from cli.audit.checks.verification import Difference
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.transfers.connectors.connector import (
+    Connector,
+    CreditLine,
+    CreditWaits,
+    PayoutNeeded,
+    PaysOut,
+    PlacedCredit,
+    RationsReads,
+)
+from services.billing.transfers.connectors.registry import (
+    ANSWERING,
+    CONNECTORS,
+    READABLE,
+    InvoicedBy,
+    open_connector,
+)
+from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
+from shared.database import read_transaction
+from shared.errors import OperatorError
+from shared.locales.plurals import plural
+from shared.money import Amount, format_amount
+
+_NOT_RECORDED = "it is not recorded which system"
+"""Release 0.1.0 did not record it, and a restore does not bring it back."""
+
+
+class DeductionCheck(Struct, frozen=True):
+    """`compared` counts the deductions by the system that they were compared with. `unchecked` says in
+    sentences what could not be compared, and why."""
+
+    differences: list[Difference]
+    compared: dict[str, int]
+    unchecked: list[str]
+
+
+class _NotChecked(Exception):
+    """The message says why a transfer cannot be looked up."""
+
+
+class _Systems:
+    """The billing systems whose settings are there. Only the one in use has to answer."""
+
+    def __init__(self, current: InvoicedBy, accounts: int) -> None:
+        self.current, self._accounts = current, accounts
+        self._connectors: dict[str, Connector] = {}
+        self._problems: dict[str, str] = {}
+        self._opened: set[str] = set()
+
+    def find(self, system: str, transfer: Row[Any], amount: Amount) -> Sequence[PlacedCredit]:
+        """What `system` has of a transfer. Raises _NotChecked, and what the system in use raises."""
+        if system not in READABLE:
+            way = "API" if system == NO_CONNECTOR else system
+            raise _NotChecked(f"a system behind the {way} cannot be asked what it has")
+        try:
+            if system not in self._opened:
+                self._opened.add(system)
+                self._connectors[system] = _read_sparingly(
+                    cast(Connector, open_connector(system)), self._accounts
+                )
+            if system not in self._problems:
+                return self._connectors[system].find(_credit_line(transfer, amount))
+        except CreditWaits as error:  # it is about this credit only
+            raise _NotChecked(str(error)) from error
+        except OperatorError as error:
+            if system == self.current and system in ANSWERING:
+                raise
+            self._problems[system] = f"{system} cannot be asked: {' '.join(str(error).split()).rstrip('.')}"
+        raise _NotChecked(self._problems[system])
+
+    def find_unpaid(self, system: str, transfer: Row[Any], placed: PlacedCredit) -> str | None:
+        """What a person must do so that the customer, who has left, gets the money of a document. Raises
+        _NotChecked."""
+        connector = self._connectors[system]
+        try:
+            if isinstance(connector, PaysOut):
+                connector.is_paid_out(_credit_line(transfer, placed.amount), placed, is_ended=True)
+        except PayoutNeeded as advice:
+            return str(advice)
+        except OperatorError as error:
+            raise _NotChecked(str(error)) from error
+        return None
+
+    def search(self, transfer: Row[Any], amount: Amount, but: str = "") -> dict[str, Sequence[PlacedCredit]]:
+        """What each system `but` one has of a transfer, if it can be asked and has anything."""
+        found = {}
+        for system in (one for one in READABLE if one != but):
+            with suppress(_NotChecked):
+                found[system] = self.find(system, transfer, amount)
+        return {system: placed for system, placed in found.items() if placed}
+
+
+def _read_sparingly(connector: Connector, accounts: int) -> Connector:
+    """Every deduction ever made is looked up each night, which would use up a system's ration of reads."""
+    return connector.cached(accounts) if isinstance(connector, RationsReads) else connector
+
+
+def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | None = None) -> DeductionCheck:
+    """Compares each deduction with the system that made it, and looks for credits that were left behind in a
+    system that is no longer used. Raises OperatorError where one of `ANSWERING` is in use and is away.
+
+    A balance is unpaid where its subscription has ended by `today`: before, an invoice may still use it up.
+    """
+    today = today or datetime.now(UTC).date()
+    with read_transaction(billing) as connection:
+        deducted, handed_over = list_deducted(connection), list_handed_over(connection)
+        untraced = count_untraced(connection)
+        ended = {
+            id for id, one in read_subscriptions(connection).items() if one.ends_on and one.ends_on <= today
+        }
+    systems = _Systems(invoiced_by, len({one.account for one in (*deducted, *handed_over)}))
+    differences: list[Difference] = []
+    compared, unchecked = Counter[str](), Counter[tuple[str, str]]()
+    for transfer in deducted:
+        try:
+            system, placed = _find_deduction(systems, transfer)
+        except _NotChecked as reason:
+            unchecked["deduction", str(reason)] += 1
+            continue
+        compared[system] += 1
+        differences += _compare(transfer, placed)
+        differences += _find_stranded(systems, transfer, transfer.deducted, but=system)
+        # Releases that did not record `checked_at` booked a document without asking where its money went.
+        if transfer.checked_at is None and transfer.subscription in ended:
+            try:
+                advice = [systems.find_unpaid(system, transfer, one) for one in placed if one.needs_payout]
+            except _NotChecked as reason:
+                unchecked["payout", str(reason)] += 1
+            else:
+                differences += [_difference("unpaid-credit", transfer, one) for one in advice if one]
+    for transfer in handed_over:
+        differences += _find_stranded(systems, transfer, transfer.amount, but=invoiced_by)
+        if transfer.system not in (None, invoiced_by):
+            try:
+                systems.find(transfer.system, transfer, transfer.amount)
+            except _NotChecked as reason:
+                unchecked["open credit", f"{transfer.system} may still deduct that; {reason}"] += 1
+        elif transfer.system is None and invoiced_by == "garant":
+            unchecked["open credit", f"{_NOT_RECORDED} got that, and it may still deduct it"] += 1
+    if untraced:
+        unchecked["deduction", "the ledger has the document, but not the system that issued it"] = untraced
+    sentences = [
+        f"{count} {plural(count, what)} {plural(count, 'was', 'were')} not compared: {reason}."
+        for (what, reason), count in unchecked.items()
+    ]
+    return DeductionCheck(differences, dict(compared), sentences)
+
+
+def _find_deduction(systems: _Systems, transfer: Row[Any]) -> tuple[str, Sequence[PlacedCredit]]:
+    """The system that made a deduction, and what it has of it now. Raises _NotChecked."""
+    system = transfer.system
+    if system is None:
+        found = systems.search(transfer, transfer.deducted)
+        for name, placed in found.items():
+            if len(found) == 1 or any(one.document == transfer.document for one in placed):
+                return name, placed
+        if systems.current not in ANSWERING:
+            raise _NotChecked(f"{_NOT_RECORDED} made it, and none whose settings are given has it")
+        system = systems.current
+    placed = systems.find(system, transfer, transfer.deducted)
+    if not placed and (reason := CONNECTORS[system].if_missing):
+        raise _NotChecked(reason)
+    return system, placed
+
+
+def _find_stranded(systems: _Systems, transfer: Row[Any], amount: Amount, but: str) -> Iterator[Difference]:
+    for system, placed in systems.search(transfer, amount, but).items():
+        kind, detail = "stranded-deduction", f"{system} has {_describe(placed)} as {transfer.reference}"
+        yield Difference(kind, f"{kind}:{system}:{transfer.reference}", f"credit {transfer.credit}", detail)
+
+
+def compare_deductions(billing: Engine, connector: Connector) -> Iterator[Difference]:
+    """Yields a difference for each credit that the ledger has as deducted, and the other system does not have
+    once, on that document, and with that amount. Raises what the connector raises."""
+    with read_transaction(billing) as connection:
+        deducted = list_deducted(connection)
+    connector = _read_sparingly(connector, len({one.account for one in deducted}))
+    for transfer in deducted:
+        yield from _compare(transfer, connector.find(_credit_line(transfer, transfer.deducted)))
+
+
+def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Difference]:
+    amount, there = transfer.deducted, _describe(placed)
+    if not placed:
+        doubt = f"{_NOT_RECORDED} made it: if an earlier one did, leave it settled, and give its settings"
+        yield _difference("missing-deduction", transfer, "" if transfer.system else doubt)
+    elif len(placed) > 1:
+        yield _difference("repeated-deduction", transfer, f"there are {there}")
+    elif placed[0].document != transfer.document or not _is_booked(placed[0], transfer):
+        yield _difference("changed-deduction", transfer, f"{there}, by the ledger {format_amount(amount)}")
+
+
+def _is_booked(placed: PlacedCredit, transfer: Row[Any]) -> bool:
+    """Whether the ledger has the document's amount. What was paid out of its balance is booked by hand."""
+    return bool(0 <= placed.amount - transfer.deducted <= (transfer.by_hand if placed.needs_payout else 0))
+
+
+def _describe(placed: Sequence[PlacedCredit]) -> str:
+    return ", ".join(f"{format_amount(one.amount)} on {one.document or 'a draft'}" for one in placed)
+
+
+def _credit_line(transfer: Row[Any], amount: Amount) -> CreditLine:
+    """As much of the line as it takes to find it."""
+    return CreditLine(
+        reference=transfer.reference,
+        account=transfer.account,
+        subscription=transfer.subscription,
+        credit=transfer.credit,
+        text="",
+        amount=amount,
+        currency=transfer.currency,
+        service_date=date.min,
+        written=amount,
+    )
+
+
+def _difference(kind: str, transfer: Row[Any], detail: str) -> Difference:
+    about = f"credit {transfer.credit}, deducted by {transfer.document}"
+    return Difference(kind, f"{kind}:{transfer.reference}", about, detail)

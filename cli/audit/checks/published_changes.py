@@ -1,0 +1,129 @@
+"""Reads uptime.changes, and tells the events of the uptime projection from what somebody has stated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from cli.audit.checks.findings import Difference
+from services.sla.projections.states.uptime_projection import UptimeEvent
+from shared.events import (
+    DowntimeCorrected,
+    Event,
+    RequestsCounted,
+    TargetObserved,
+    TargetsObserved,
+    TargetStateChanged,
+)
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, parse_origin
+from shared.time import format_instant, plausible_instant
+from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
+
+
+class PublishedChange(NamedTuple):
+    """An event that names a probe result as its cause, and its offset on uptime.changes."""
+
+    offset: int
+    event: UptimeEvent
+
+
+class PublishedChanges(Struct):
+    """A partition of uptime.changes."""
+
+    by_cause: dict[int, list[PublishedChange]] = {}
+    """By the offset of their cause in the same partition of probe.results; without repeats."""
+    first_causes: dict[str, int] = {}
+    """The cause of the first event of each target."""
+    stated: list[tuple[int, str]] = []
+    """A line for each state that somebody has stated, with when it was published (ms)."""
+    differences: list[Difference] = []
+    """Records that name a probe result as their cause, though none can be."""
+    counts: dict[tuple[str, str], tuple[int, int]] = {}
+    """By target and producer: the index of its line in `stated`, and how many counts of requests it has."""
+
+
+def read_changes(records: Iterable[Record]) -> PublishedChanges:
+    """Sorts the records of one partition."""
+    changes = PublishedChanges()
+    stated: set[tuple[Origin, bytes | None]] = set()
+    target_lists: dict[tuple[str, ...], tuple[str, ...]] = {}
+    for record in records:
+        try:
+            origin = parse_origin(record.headers[ORIGIN]) if ORIGIN in record.headers else None
+        except ValueError:
+            continue  # a dead letter, which changes no state
+        event = None
+        with suppress(Undecodable):
+            event = decode_event(record.value or b"")
+        if isinstance(event, TargetObserved):  # as in a converted history
+            event = TargetsObserved((event.target,), event.through)
+        if isinstance(event, TargetsObserved):  # the same targets hour after hour: kept once
+            event = TargetsObserved(target_lists.setdefault(event.targets, event.targets), event.through)
+        if origin is not None and origin.stream == PROBE_RESULTS.name:
+            _add_caused(changes, record, origin, event)
+        elif origin is None:
+            _add_stated(changes, record, event)
+        elif (origin, record.value) not in stated:  # a low origin is not enough: a repair journals those
+            stated.add((origin, record.value))
+            _add_stated(changes, record, event)
+    return changes
+
+
+def _add_caused(changes: PublishedChanges, record: Record, origin: Origin, event: Event | None) -> None:
+    if not isinstance(event, UptimeEvent) or origin.partition != record.partition:
+        about = describe_change(event) if isinstance(event, UptimeEvent) else "not a change of state"
+        changes.differences.append(
+            unexpected_change(record.partition, record.offset, about, f"its origin {origin} cannot cause it")
+        )
+        return
+    of_cause = changes.by_cause.setdefault(origin.offset, [])
+    if all(one.event != event for one in of_cause):
+        of_cause.append(PublishedChange(record.offset, event))
+    for target in targets_of(event):
+        changes.first_causes.setdefault(target, origin.offset)
+
+
+def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) -> None:
+    by = record.headers.get(AUTHOR) or record.headers.get("ce_source") or "an unnamed producer"
+    index = len(changes.stated)
+    if isinstance(event, TargetStateChanged):
+        what = f"{event.target} is {event.state} from {format_instant(event.at)}"
+    elif isinstance(event, DowntimeCorrected):
+        span = f"from {format_instant(event.starts_at)} to {format_instant(event.ends_at)}"
+        what, by = f"{event.target} was {event.state} {span}", event.author or by
+    elif isinstance(event, RequestsCounted):  # hundreds a day, which must not bury the corrections
+        index, earlier = changes.counts.get((event.target, by), (index, 0))
+        changes.counts[event.target, by] = index, earlier + 1
+        span = f"from {format_instant(event.since)} to {format_instant(event.until)}"
+        what = f"{event.failed} of {event.total} requests to {event.target} failed {span}"
+        what += f" (the last of {earlier + 1} counts)" if earlier else ""
+    else:
+        return
+    line = f"{UPTIME_CHANGES.name}/{record.partition}/{record.offset}: {what}, by {by}"
+    printable = "".join(one if one.isprintable() else " " for one in line)
+    changes.stated[index : index + 1] = [(plausible_instant(record.timestamp_ms), printable)]
+
+
+def targets_of(event: UptimeEvent) -> tuple[str, ...]:
+    """The targets that an event is about."""
+    return event.targets if isinstance(event, TargetsObserved) else (event.target,)
+
+
+def describe_change(event: UptimeEvent, target: str | None = None) -> str:
+    """Describes what an event says of `target`, or of its first one."""
+    target = target or next(iter(targets_of(event)), "no target")
+    if isinstance(event, TargetsObserved):
+        return f"TargetsObserved: {target} through {format_instant(event.through)}"
+    return f"TargetStateChanged: {target} is {event.state} from {format_instant(event.at)}"
+
+
+def unexpected_change(partition: int, offset: int, about: str, detail: str = "") -> Difference:
+    """The difference for a record of uptime.changes that the probe results do not cause."""
+    return Difference(
+        "unexpected-state", f"unexpected-state:{UPTIME_CHANGES.name}/{partition}/{offset}", about, detail
+    )

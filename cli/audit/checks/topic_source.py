@@ -1,0 +1,93 @@
+"""Where `garant verify` reads the topics: from Kafka, or from an archive."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple, Protocol
+
+from services.sla.runtime.journal import Journal, KafkaJournal
+from services.sla.runtime.state_store import StateUnusable, read_state
+from shared.kafka.blocking_reader import (
+    Record,
+    offsets_since,
+    open_reader,
+    partition_offsets,
+    read_partition,
+    read_topic,
+)
+from shared.settings import KafkaSettings
+from shared.topics import Topic
+
+
+class Snapshot(NamedTuple):
+    """The saved state of a projection, compressed, and the offset of the last record in it."""
+
+    version: int
+    position: int
+    data: bytes
+
+
+class TopicSource(Protocol):
+    """The topics of an installation. Like a `Journal` it is pickled, so it holds no connection.
+
+    Its methods raise an OperatorError where something cannot be read.
+    """
+
+    @property
+    def journal(self) -> Journal:
+        """The journal among the topics."""
+
+    @property
+    def archived_at(self) -> int | None:
+        """When the run began that wrote the archive (ms); None for Kafka, which has the present."""
+
+    def ranges(self, topic: Topic) -> dict[int, list[range]]:
+        """For each partition the offsets of which no record was deleted, in order. There is at least one
+        range, and the last one ends where the partition does."""
+
+    def offsets_since(self, topic: Topic, time_ms: int) -> dict[int, int]:
+        """For each partition the first offset that was appended at `time_ms` or later, if there is one."""
+
+    def read_partition(self, topic: Topic, partition: int, start: int = 0) -> Iterator[Record]:
+        """Yields the records of a partition from offset `start` on."""
+
+    def read_topic(self, topic: Topic, starts: Mapping[int, int] | None = None) -> Iterator[Record]:
+        """Yields the records of all partitions, or of those in `starts` from these offsets on."""
+
+    def read_snapshot(self, topic: Topic, partition: int) -> Snapshot | None:
+        """Returns the last snapshot of a partition; None if there is no usable one."""
+
+
+class KafkaTopics:
+    """The topics of the installation that `settings` name."""
+
+    archived_at = None
+
+    def __init__(self, settings: KafkaSettings) -> None:
+        self.settings = settings
+        self.journal = KafkaJournal(settings)
+
+    def ranges(self, topic: Topic) -> dict[int, list[range]]:
+        offsets = partition_offsets(self.settings, topic)[topic]
+        return {partition: [range(first, end)] for partition, (first, end) in sorted(offsets.items())}
+
+    def offsets_since(self, topic: Topic, time_ms: int) -> dict[int, int]:
+        with open_reader(self.settings) as reader:
+            return offsets_since(self.settings, topic, time_ms, reader)
+
+    def read_partition(self, topic: Topic, partition: int, start: int = 0) -> Iterator[Record]:
+        return read_partition(self.settings, topic, partition, start)
+
+    def read_topic(self, topic: Topic, starts: Mapping[int, int] | None = None) -> Iterator[Record]:
+        return read_topic(self.settings, topic, starts)
+
+    def read_snapshot(self, topic: Topic, partition: int) -> Snapshot | None:
+        # Asked first, because this raises PermissionMissing where the snapshot's reader would wait.
+        if not any(self.ranges(topic).get(partition, ())):
+            return None
+        try:
+            found = asyncio.run(read_state(self.settings, topic, partition))
+        except StateUnusable:
+            return None
+        return None if found is None else Snapshot(found[0].version, found[0].position, b"".join(found[1]))

@@ -1,0 +1,1 @@
+"""Explains why a credit was granted, down to the probe results."""

@@ -1,0 +1,84 @@
+"""Derives the sums that a calculation only states: the fee, the fee of its cap, and the used part of that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import date, timedelta
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.audit.recalculation import key_of
+from services.sla.figures.period_figures import month_of_period
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.fees import fee_parts
+from shared.calendar import day_start, next_month, term_of
+from shared.events import Credit
+from shared.money import Amount
+from shared.terms.credit_periods import is_credit_promised, period_dates
+
+_DAY = timedelta(days=1)
+
+
+class FeeLine(Struct, frozen=True):
+    """The fee from `first` to `last`: `price` / `months` x `days` / `of_days`, which is `exact`."""
+
+    first: date
+    last: date
+    price: Amount
+    months: int
+    days: int
+    of_days: int
+    billed_from: date | None
+    """The start of the billing period that has `of_days`; None where those are the calendar month's."""
+    exact: str
+
+
+class EarlierCredit(Struct, frozen=True):
+    """A credit that uses a part of the cap."""
+
+    credit: str
+    cause: str
+    period: str
+    total: Amount
+
+
+class CapDetails(Struct, frozen=True):
+    """The details behind `cap` in a calculation. A cap in hours has no `fee`."""
+
+    fee: tuple[FeeLine, ...]
+    used_by: tuple[EarlierCredit, ...]
+
+
+def derive_fee(view: SubscriptionView, credit: Credit) -> tuple[FeeLine, ...]:
+    """The fee that a credit is a percentage of; empty for any other credit."""
+    month = month_of_period(credit.period, view.zone)
+    first, end = period_dates(credit.period) or (month, next_month(month))
+    return tuple(_fee_lines(view, credit.calculation, first, end))
+
+
+def derive_cap(view: SubscriptionView, credit: Credit) -> CapDetails | None:
+    """The cap that has lowered a credit, if one has."""
+    cap, own, subscription = credit.calculation.get("cap"), key_of(view, credit.credit), view.subscription
+    if cap is None or own is None:
+        return None
+    first, end = date.fromisoformat(cap["from"]), date.fromisoformat(cap["until"])
+    used_by = (
+        EarlierCredit(f"{credit.subscription}/{key.cause}/{key.name}", key.cause, key.period, granted.total)
+        for key, granted in sorted(granted_credits(view))
+        if cap["per"] != "outage" and granted.total and day_start(first, view.zone) <= key.at and key < own
+        if is_credit_promised(view.terms, key.period, subscription.starts_on)
+    )
+    return CapDetails(tuple(_fee_lines(view, cap, first, end)), tuple(used_by))
+
+
+def _fee_lines(view: SubscriptionView, share: dict[str, Any], first: date, end: date) -> Iterator[FeeLine]:
+    subscription, basis = view.subscription, share.get("fee_basis", "days")
+    for part in fee_parts(subscription, first, end, basis) if "fee" in share else ():
+        billed_from = term_of(part.first, subscription.starts_on, subscription.term_months)[0]
+        last = part.first + (part.days - 1) * _DAY
+        rate = part.price, part.months, part.days, part.of_days
+        yield FeeLine(
+            part.first, last, *rate, billed_from if basis == "days" else None, str(part.exact / 100)
+        )

@@ -1,0 +1,54 @@
+"""The ticket behind a credit for a late first response."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.deadlines import TicketEnding
+from shared.events import Credit
+from shared.terms.versions import TermsVersion
+from shared.time import Instant
+
+
+class TicketLateness(Struct, frozen=True):
+    """A ticket's deadline, and how late its first response counts."""
+
+    ticket: str
+    received_at: Instant
+    due_at: Instant
+    around_the_clock: bool
+    """False where only support hours count."""
+    endings: dict[str, Instant]
+    """When it was "answered", "closed" and "withdrawn", as far as it was."""
+    is_missed: bool
+    late_by_ms: int
+    late_until: str | None
+    """None where the ticket earns no credit any more."""
+    repeated: list[str]
+    """The tickets that earn a credit for repeated misses together."""
+
+
+def find_lateness(history: History, credit: Credit) -> tuple[TicketLateness, TermsVersion]:
+    """The ticket of a late credit, and the terms under which it was recorded."""
+    name = credit.credit.removeprefix(f"{credit.subscription}/response/")
+    ticket, late = (
+        history.tickets[name],
+        (history.subscriptions[credit.subscription].late_tickets or {})[name],
+    )
+    ending = ticket.ending or TicketEnding()
+    instants = {"answered": ending.answered_at, "closed": ending.closed_at, "withdrawn": ending.withdrawn_at}
+    endings = {how: Instant(at) for how, at in instants.items() if at < NEVER}
+    lateness = TicketLateness(
+        name,
+        Instant(ticket.received_at),
+        Instant(late.due_at),
+        late.around_the_clock,
+        endings,
+        late.is_missed,
+        credit.calculation.get("late_by_ms", 0),
+        credit.calculation.get("late_until"),
+        credit.calculation.get("after", {}).get("tickets", []),
+    )
+    return lateness, history.terms.numbered(late.terms).for_plan(late.plan)

@@ -1,0 +1,167 @@
+"""Explains a credit for the console, part by part.
+
+From checkpoints, the explanation comes with its proof. Without them, the first explanation comes from the SLA
+service's last snapshot, while the whole journal is replayed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+
+import structlog
+from msgspec import Struct
+from msgspec.structs import replace
+
+from services.sla.audit.explain.credit_proof import explain_divergence, explain_from_checkpoints
+from services.sla.audit.explain.explanation import Explanation, explain_credit
+from services.sla.audit.explain.location_results import LocationResults, find_location_results
+from services.sla.audit.explain.present_explanation import explain_present
+from services.sla.audit.explain.probe_evidence import ConfirmedChange, find_evidence
+from services.sla.audit.worker_processes import run_tasks
+from services.sla.checkpoints.credit_revisions import (
+    CreditRevision,
+    EventFinder,
+    ReplayedCredit,
+    find_revisions,
+    replay_credit,
+)
+from services.sla.checkpoints.store import CheckpointUnusable
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.journal import KafkaJournal
+from services.sla.runtime.sla_snapshots import restore_history
+from shared.calendar import day_start
+from shared.contracts.status.late_facts import LateFact
+from shared.events import Credit
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
+from shared.settings import KafkaSettings
+from shared.terms.credit_periods import period_dates
+from shared.time import DAY, parse_instant
+from shared.topics import JOURNAL
+
+log = structlog.get_logger()
+
+MODULES = (__name__,)
+"""What the processes need that explain credits."""
+
+
+class ExplainedCredit(Struct, frozen=True):
+    """An explanation with the probe results behind it: those that confirmed each change, and how each
+    location saw the outage. While they are not read yet, `evidence` is empty and `locations` is None."""
+
+    explanation: Explanation
+    evidence: list[ConfirmedChange]
+    locations: tuple[LocationResults, ...] | None
+
+
+class Proof(Struct, frozen=True):
+    """Whether a replay of so many journal entries gave exactly the bytes on the topic."""
+
+    agrees: bool
+    entries: int
+    late_facts: tuple[LateFact, ...] = ()
+    explanation: Explanation | None = None
+    """Replaces that from the snapshot, where an earlier release published other revisions."""
+
+
+def explain_progressively(
+    settings: KafkaSettings, credit: str, account: str | None = None
+) -> Iterator[ExplainedCredit]:
+    """Yields the explanation of the credit with this id each time more of it is known: what happened, what
+    each location saw, and the proof. All is computed in other processes. With `account`, no other account's
+    credit with that id is looked at.
+
+    Raises UnknownCredit, CreditNotInJournal, and the errors of a replay.
+    """
+    explained, proof = None, None
+    for _, explained_part in run_tasks(
+        [partial(_explain_from_checkpoints, settings, credit, account)], 2, MODULES
+    ):
+        if explained_part is not None:
+            explained = explained_part
+            yield explained
+    if explained is not None:
+        return
+    tasks: list[Callable[[], Iterator[ExplainedCredit | Proof]]] = [
+        partial(explain_from_snapshot, settings, credit, account),
+        partial(_prove, settings, credit, account),
+    ]
+    for _, part in run_tasks(tasks, len(tasks), MODULES):
+        if isinstance(part, Proof):
+            proof = part
+        elif part is not None:
+            explained = part
+        if part is not None and explained is not None:
+            yield explained if proof is None else _add_proof(explained, proof)
+
+
+def _explain_from_checkpoints(
+    settings: KafkaSettings, credit: str, account: str | None
+) -> Iterator[ExplainedCredit]:
+    """Yields nothing if the checkpoints do not serve."""
+    try:
+        explanation = explain_from_checkpoints(settings, credit, account)
+    except CheckpointUnusable as error:
+        log.info("explanation.full-replay", credit=credit, reason=str(error))
+        return
+    yield ExplainedCredit(explanation, [], None)
+    with open_reader(settings) as reader:
+        yield _add_results(settings, explanation, reader)
+
+
+def _add_results(settings: KafkaSettings, explanation: Explanation, reader: OffsetLookup) -> ExplainedCredit:
+    evidence = find_evidence(settings, explanation.changes, reader=reader)
+    return ExplainedCredit(explanation, evidence, find_location_results(settings, explanation, reader))
+
+
+def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
+    proved = replace(
+        explained.explanation,
+        replay_agrees=proof.agrees,
+        replayed_entries=proof.entries,
+        late_facts=proof.late_facts,
+    )
+    return replace(explained, explanation=proof.explanation or proved)
+
+
+def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterator[Proof]:
+    revisions = find_revisions(settings, credit, account=account)
+    replay = replay_credit(settings, revisions)
+    agrees = replay.revisions == [revision.data for revision in revisions]
+    late_facts = explain_credit(revisions, replay).late_facts if agrees else ()
+    yield Proof(agrees, replay.entries, late_facts, explain_divergence(settings, revisions, replay))
+
+
+def explain_from_snapshot(
+    settings: KafkaSettings, credit: str, account: str | None = None
+) -> Iterator[ExplainedCredit]:
+    """Yields the explanation twice: without the probe results behind it, and with them. The proof is
+    missing."""
+    with open_reader(settings) as reader:
+        revisions = find_revisions(settings, credit, reader, account)
+        explanation = explain_present(settings, revisions, _restore_credit(settings, revisions, reader))
+        yield ExplainedCredit(explanation, [], None)
+        yield _add_results(settings, explanation, reader)
+
+
+def _restore_credit(
+    settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: OffsetLookup
+) -> ReplayedCredit:
+    """Returns the present state of the partition that caused `revisions`, with the events that were recorded
+    since the outage or the month began, and the one before. Raises RecordsMissing and JournalCorrupted."""
+    credit = revisions[-1].credit
+    partition = credit.journal.partition
+    journal, found = KafkaJournal(settings), EventFinder(revisions)
+    start = offsets_since(settings, JOURNAL, _begin(credit) - DAY, reader).get(partition, 0)
+    for _ in found.read(journal.read_partition(partition, max(0, start - 1))):
+        pass
+    projection = SlaProjection(restore_history(settings, partition))
+    for record in journal.read_partition(partition, projection.history.position + 1):
+        projection.apply(record.offset, record.value or b"")
+    return ReplayedCredit(projection.history, 0, found.target_events, found.causes, None)
+
+
+def _begin(credit: Credit) -> int:
+    """When the outage or, in UTC, the month or quarter of a credit begins (ms)."""
+    dates = period_dates(credit.period)
+    return parse_instant(credit.period) if dates is None else day_start(dates[0], "UTC")

@@ -1,0 +1,41 @@
+"""The counted requests behind a period's uptime, summed up for each target."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from fractions import Fraction
+
+from msgspec import Struct
+
+from services.sla.projections.measures.availability import SubscriptionView, target_periods
+from services.sla.projections.measures.failed_requests import counts_between
+from services.sla.projections.measures.timeline import Count
+
+
+class RequestSum(Struct, frozen=True):
+    """A target's requests in the `counted_ms` in which they decided. An interval that decided only in part
+    adds that part of its requests."""
+
+    target: str
+    counted_ms: int
+    total: int
+    failed: int
+    failing_ms: int
+    """The length of each interval times its failed share, before any maintenance is excluded."""
+
+
+def sum_requests(view: SubscriptionView, start: int, end: int) -> Iterator[RequestSum]:
+    """Yields the sum of each target whose requests decided anything within [start, end) (ms)."""
+    by_target: dict[str, list[tuple[int, Count]]] = {}
+    for since, until, targets in target_periods(view, start, end):
+        for target in targets:
+            for one in counts_between(view.timeline(target), since, until, view.zone, view.terms_of):
+                by_target.setdefault(target, []).append((one.ends_at - one.starts_at, one))
+    for target, parts in by_target.items():
+        yield RequestSum(
+            target,
+            sum(ms for ms, _ in parts),
+            round(sum(Fraction(one.total * ms, one.whole_ms or ms) for ms, one in parts)),
+            round(sum(Fraction(one.failed * ms, one.whole_ms or ms) for ms, one in parts)),
+            sum(round(Fraction(one.failed * ms, one.total)) for ms, one in parts),
+        )

@@ -1,0 +1,170 @@
+"""What caused each revision of a credit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit
+from services.sla.projections.engine.held_corrections import HeldEvent
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.spans import by_month
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.uptime import closes_at
+from shared import events
+from shared.events import Credit
+from shared.money import Amount
+from shared.time import DAY, Instant, format_instant
+
+_MOST_OUTAGES = 3
+"""So many of an import's outages are named."""
+
+
+class RevisionLine(Struct, frozen=True):
+    """A revision of the credit, and what caused it."""
+
+    revision: int
+    recorded_at: Instant | None
+    cause: str
+    amount: Amount
+    total: Amount
+    reason: str | None = None
+    """The cause as a key for translations, where it is a cap, a ticket or a count of requests."""
+
+
+def list_revisions(
+    view: SubscriptionView,
+    revisions: Sequence[CreditRevision],
+    replay: ReplayedCredit,
+    span: tuple[int, int] = (-NEVER, NEVER),
+) -> Iterator[RevisionLine]:
+    """Yields each revision with its cause. The credit is for the time `span` (ms).
+
+    Whatever is recorded first after a month's close or the end of the service window brings it about. Only a
+    second revision by the same entry then follows from its event.
+    """
+    due = [view.window_end, *(closes_at(view, month) for month in view.subscription.months)]
+    if tickets := view.subscription.late_tickets:  # their credits are concluded in months without uptime, too
+        months = by_month(min(one.due_at for one in tickets.values()), replay.history.recorded_at, view.zone)
+        due += [closes_at(view, month) for month, _, _ in months]
+    before: Credit | None = None
+    for revision in revisions:
+        credit = revision.credit
+        cause = replay.causes.get(credit.journal.offset)
+        recorded_at, event = (cause.recorded_at, cause.event) if cause else (None, None)
+        batch: list[HeldEvent] = []
+        is_first = before is None or credit.journal.offset != before.journal.offset
+        if cause and is_first and any(cause.previous_at < at <= cause.recorded_at for at in due):
+            event = events.ClockAdvanced()
+        elif cause and (batch := _find_batch(view, replay, credit.journal.offset)):
+            event = batch[-1]
+        reason, before = _find_reason(event, before, credit), credit
+        text = _describe_batch(batch, *span) if batch else _describe_cause(event)
+        text += _CAP_REASONS.get(reason or "", "")
+        yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
+
+
+def _find_batch(view: SubscriptionView, replay: ReplayedCredit, offset: int) -> list[HeldEvent]:
+    """The subscription's part of the batch that took effect at the entry `offset`, if one did: that entry is
+    the batch's last event, which may be about any target, or the end of the wait for it. Before it come
+    the other corrections of that time, which may have waited with it."""
+    cause = replay.causes[offset]
+    if not (isinstance(cause.event, events.ClockAdvanced) or getattr(cause.event, "batch", None)):
+        return []
+    own = sorted(
+        (one.offset, one.recorded_at, one.event)
+        for target in all_targets(view.subscription)
+        for one in replay.target_events.get(target, ())
+        if isinstance(one.event, HeldEvent) and one.offset <= offset
+    )
+    batched = [one for one in own if one[2].batch]
+    if not batched or batched[-1][1] < cause.recorded_at - DAY:
+        return []
+    batch = [one for one in batched if one[2].batch == batched[-1][2].batch]
+    meanwhile = [one for one in own if one[0] > batch[0][0] and not one[2].batch]
+    return [event for _, _, event in (*meanwhile, *batch)]
+
+
+def _describe_batch(batch: Sequence[HeldEvent], start: int, end: int) -> str:
+    """Names the backfill, or the import with its outages between `start` and `end` (ms), and the other
+    corrections there."""
+    corrections = (one for one in batch if isinstance(one, events.DowntimeCorrected))
+    inside = [one for one in corrections if one.starts_at <= end and start <= one.ends_at]
+    outages = sorted({(one.starts_at, one.target) for one in inside if one.batch and one.state == "down"})
+    others = "".join(f"; {_describe_cause(one)}" for one in inside if not one.batch)
+    if isinstance(batch[-1], events.RequestsCounted):
+        targets = ", ".join(sorted({one.target for one in batch if one.batch}))
+        return f"a backfill of the counts of requests to {targets}{others}"
+    named = ", ".join(f"{target} down from {format_instant(at)}" for at, target in outages[:_MOST_OUTAGES])
+    more = f" and {len(outages) - _MOST_OUTAGES} more" if len(outages) > _MOST_OUTAGES else ""
+    return f"import by {batch[-1].author}: {named or 'no new outage in this time'}{more}{others}"
+
+
+_CAP_REASONS = {
+    "cap_taken": "; an earlier credit now uses more of the cap",
+    "cap_freed": "; an earlier credit now uses less of the cap",
+}
+_TICKET_NEWS: dict[type, str] = {
+    events.TicketOpened: "opened",
+    events.SeverityChanged: "reprioritised",
+    events.FirstResponseSent: "answered",
+    events.TicketClosed: "closed",
+    events.TicketReopened: "reopened",
+    events.TicketWithdrawn: "withdrawn",
+}
+
+
+def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
+    """Under the same contract, only earlier credits can change what is left under a cap."""
+    if isinstance(event, events.SubscriptionChanged | events.SubscriptionCancelled | events.TermsPublished):
+        return None
+    if credit.amount < 0 and "cap" in credit.calculation:
+        return "cap_taken"
+    if credit.amount > 0 and before and "cap" in before.calculation:
+        return "cap_freed"
+    if credit.cause != "response":
+        return "requests" if isinstance(event, events.RequestsCounted) else None
+    if isinstance(event, events.TicketEvent):
+        if credit.credit != f"{credit.subscription}/response/{event.ticket}":
+            return "other_ticket"
+        return "response" if isinstance(event, events.FirstResponseSent) else "ticket"
+    return "unanswered" if isinstance(event, events.ClockAdvanced) else None
+
+
+def _describe_cause(event: events.Event | None) -> str:
+    """Describes the event that caused a revision in a few words."""
+    match event:
+        case None:
+            return "an event that was rejected"
+        case events.ClockAdvanced():
+            return "a month closed, or the service window ended"
+        case events.TargetStateChanged():
+            return f"{event.target} {event.state} from {format_instant(event.at)}"
+        case events.TargetsObserved() | events.TargetObserved():
+            return f"targets observed until {format_instant(event.through)}"
+        case events.DowntimeCorrected():
+            if event.imported:
+                since = format_instant(event.starts_at)
+                return f"import by {event.author}: {event.target} {event.state} from {since}"
+            return f"correction by {event.author}: {event.reason}"
+        case events.MaintenanceAnnounced() | events.MaintenanceCancelled():
+            return f"maintenance {event.maintenance} of {event.target}"
+        case events.SubscriptionStarted():
+            return f"start of {event.subscription}"
+        case events.SubscriptionChanged():
+            return f"change of {event.subscription} from {event.effective_on}"
+        case events.SubscriptionCancelled(ends_on=None):
+            return f"cancellation of {event.subscription} withdrawn"
+        case events.SubscriptionCancelled():
+            return f"end of {event.subscription} on {event.ends_on}"
+        case events.TermsPublished():
+            return f"terms {event.version}, in force from {event.effective_on}"
+        case events.RequestsCounted():
+            since = format_instant(event.since)
+            return f"{event.failed} of {event.total} requests to {event.target} failed from {since}"
+        case _ if isinstance(event, events.TicketEvent) and type(event) in _TICKET_NEWS:
+            return f"ticket {event.ticket} {_TICKET_NEWS[type(event)]}"
+        case _:
+            return type(event).__name__

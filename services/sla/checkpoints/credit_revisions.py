@@ -1,0 +1,225 @@
+"""Reads the revisions of a credit from Kafka, and replays the journal partition that caused them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from difflib import get_close_matches
+
+from msgspec import Struct
+
+from services.sla.late_facts.facts import Facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.journal import KafkaJournal
+from shared.errors import OperatorError
+from shared.events import (
+    Credit,
+    CreditGranted,
+    DowntimeCorrected,
+    Event,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
+    RequestsCounted,
+    TargetStateChanged,
+)
+from shared.events.codec import (
+    Undecodable,
+    decode_credit,
+    decode_entry,
+    decode_entry_with_event,
+    decode_event,
+)
+from shared.events.restatements import is_restatement
+from shared.kafka.blocking_reader import OffsetLookup, Record, read_topic
+from shared.kafka.cloudevents import ORIGIN
+from shared.settings import KafkaSettings
+from shared.time import Instant
+from shared.topics import CREDITS
+
+_MAX_SUGGESTIONS = 10
+_OBSERVED = b'"type":"TargetsObserved"'
+
+
+class UnknownCredit(OperatorError):
+    """No credit with this id was ever granted. The message lists similar ids."""
+
+
+class CreditRevision(Struct, frozen=True):
+    """One revision of a credit, and its bytes on the topic."""
+
+    credit: Credit
+    data: bytes
+
+
+class JournalledEvent(Struct, frozen=True):
+    """An event in the journal. `origin` is the probe result that caused it, as "topic/partition/offset/step",
+    or None where a person or another program published it."""
+
+    offset: int
+    recorded_at: Instant
+    origin: str | None
+    event: Event
+
+
+class RevisionCause(Struct, frozen=True):
+    """The journal entry that caused a revision; `event` is None if it was rejected."""
+
+    previous_at: Instant
+    """When the entry before it was recorded."""
+    recorded_at: Instant
+    event: Event | None
+
+
+class ReplayedCredit(Struct, frozen=True):
+    """The state of a journal partition, replayed at least up to the entry that caused a credit's last
+    revision."""
+
+    history: History
+    entries: int
+    """How many journal entries were replayed."""
+    target_events: dict[str, list[JournalledEvent]]
+    """By target: changes of state, corrections, maintenance and batched counts, in journal order."""
+    causes: dict[int, RevisionCause]
+    """By the offset of the entry."""
+    revisions: list[bytes] | None
+    """The bytes of each revision, as the replay gives them; None for a state from a snapshot."""
+    checkpoints: tuple[int, ...] = ()
+    """The offsets at which the replay went on from a checkpoint; none for a replay of everything. With
+    them `history` has only the credit's subscription and its targets."""
+    facts: Facts | None = None
+    """None for a state from a snapshot."""
+
+
+def find_revisions(
+    settings: KafkaSettings, name: str, reader: OffsetLookup | None = None, account: str | None = None
+) -> list[CreditRevision]:
+    """Returns every revision of the credit with the id `name` once, in order. `reader` is a connection from
+    `open_reader`. Raises UnknownCredit."""
+    names: dict[str, None] = {}
+    if revisions := revisions_in(read_topic(settings, CREDITS, reader=reader), name, names, account):
+        return revisions
+    raise UnknownCredit(f"There is no credit {name!r}. {_suggest(name, list(names))}")
+
+
+def revisions_in(
+    records: Iterable[Record], name: str, names: dict[str, None] | None = None, account: str | None = None
+) -> list[CreditRevision]:
+    """Returns every revision of the credit `name` among records of sla.credits once, in order. Adds the ids
+    of all credits to `names`. With `account` only its credits count: two accounts in different journal
+    partitions can have used the same subscription id."""
+    revisions: dict[bytes, Credit] = {}
+    for record in records:
+        data = record.value or b""
+        try:
+            credit = decode_credit(data)
+        except Undecodable:
+            continue
+        if account not in (None, credit.account) or is_restatement(credit):
+            continue
+        if names is not None:
+            names[credit.credit] = None
+        if credit.credit == name:
+            revisions[data] = credit
+    in_order = sorted(revisions.items(), key=lambda item: item[1].revision)
+    return [CreditRevision(credit, data) for data, credit in in_order]
+
+
+def _suggest(name: str, names: Sequence[str]) -> str:
+    if not names:
+        return (
+            "No credit has been granted yet. One is granted when an outage of more than 24 hours ends, or "
+            "when a month with too little uptime closes."
+        )
+    subscription = name.partition("/")[0]
+    own = [other for other in names if other.partition("/")[0] == subscription]
+    similar = get_close_matches(name, own or names, _MAX_SUGGESTIONS, cutoff=0)
+    return "Did you mean one of these?" + "".join(f"\n  {one}" for one in similar)
+
+
+def replay_credit(settings: KafkaSettings, revisions: Sequence[CreditRevision]) -> ReplayedCredit:
+    """Replays the journal partition that caused `revisions`. Raises RecordsMissing, JournalCorrupted."""
+    return replay_records(
+        KafkaJournal(settings).read_partition(revisions[-1].credit.journal.partition), revisions
+    )
+
+
+def replay_records(
+    records: Iterable[Record],
+    revisions: Sequence[CreditRevision],
+    history: History | None = None,
+    applied: Callable[[Record], None] = lambda _: None,
+) -> ReplayedCredit:
+    """Replays `records`, a journal partition from its beginning, with the SLA service's own code, up to the
+    entry that caused the last of `revisions`. It changes the empty `history`, and calls `applied` after each
+    record. Raises JournalCorrupted."""
+    last = revisions[-1].credit
+    projection = SlaProjection(history or History(partition=last.journal.partition))
+    found, facts = EventFinder(revisions), Facts()
+    replayed: list[bytes] = []
+    for record in found.read(records):
+        entry = decode_entry_with_event(record.value or b"")
+        for event, data in projection.apply(record.offset, record.value or b"", entry):
+            if isinstance(event, CreditGranted) and event.credit == last.credit:
+                replayed.append(data)
+        facts.add_record(record, entry)
+        applied(record)
+    return ReplayedCredit(
+        projection.history, found.entries, found.target_events, found.causes, replayed, (), facts
+    )
+
+
+class EventFinder:
+    """Collects the events that explain a credit while the journal is read."""
+
+    def __init__(self, revisions: Sequence[CreditRevision]) -> None:
+        self._offsets = {revision.credit.journal.offset for revision in revisions}
+        self.entries = 0
+        self.target_events: dict[str, list[JournalledEvent]] = {}
+        self.causes: dict[int, RevisionCause] = {}
+
+    def read(self, records: Iterable[Record]) -> Iterator[Record]:
+        """Yields the records up to the one that caused the last revision."""
+        last = max(self._offsets)
+        previous: Record | None = None
+        for record in records:
+            if record.offset > last:
+                return
+            self.entries += 1
+            yield record
+            if record.offset in self._offsets:
+                self.causes[record.offset] = decode_cause(previous or record, record)
+            previous = record
+            if (found := target_event(record)) is not None:
+                self.target_events.setdefault(found[0], []).append(found[1])
+
+
+def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
+    """Returns the target and the event, if a journal record has a change of state, a correction,
+    maintenance, or a count of requests in a batch."""
+    if _OBSERVED in (record.value or b""):
+        return None  # most of the journal: that nothing has changed
+    journalled = _decode_journalled(record)
+    if journalled is not None and isinstance(
+        journalled.event, TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled
+    ):
+        return journalled.event.target, journalled
+    if journalled is not None and isinstance(journalled.event, RequestsCounted) and journalled.event.batch:
+        return journalled.event.target, journalled
+    return None
+
+
+def decode_cause(previous: Record, record: Record) -> RevisionCause:
+    """Returns the cause of a revision from its journal record, and the one before."""
+    previous_at, recorded_at = (decode_entry(one.value or b"").recorded_at for one in (previous, record))
+    journalled = _decode_journalled(record)
+    return RevisionCause(previous_at, recorded_at, journalled.event if journalled else None)
+
+
+def _decode_journalled(record: Record) -> JournalledEvent | None:
+    """Returns the event in a journal record; None if the projection rejected it."""
+    entry = decode_entry(record.value or b"")
+    try:
+        event = decode_event(entry.event)
+    except Undecodable:
+        return None
+    return JournalledEvent(record.offset, entry.recorded_at, record.headers.get(ORIGIN), event)

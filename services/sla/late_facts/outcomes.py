@@ -1,0 +1,183 @@
+"""What a rebuilt subscription or a replayed ticket comes to, by the projection's own functions.
+
+Every field of every event that these functions emit is a result, unless `_NO_RESULTS` names it. So a new
+promise is compared without a change here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import date
+from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import asdict
+
+from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.measures.availability import (
+    DOWN_STATES,
+    SubscriptionView,
+    availability_between,
+    month_bounds,
+)
+from services.sla.projections.measures.credit_amounts import clip, total_ms
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.periods import ends_quarter, has_window, months_of_quarter
+from services.sla.projections.measures.subscriptions import (
+    ClosedMonth,
+    MonthFigures,
+    QuotaYear,
+    SubscriptionHistory,
+)
+from services.sla.projections.promises.deadlines import TicketHistory
+from services.sla.projections.promises.quota import update_quota
+from services.sla.projections.promises.uptime import closes_at
+from shared import calendar
+from shared.contracts.status.late_facts import FieldChange, FieldValue
+from shared.events import CreditGranted, EmittedEvent
+from shared.terms.credit_periods import is_quarter, period_dates
+from shared.terms.versions import TermsVersions
+from shared.time import parse_instant
+
+_NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
+_NO_RESULTS = {
+    # These say what an event is about, and which revision it is.
+    *("account", "subscription", "ticket", "month", "year_starts_on", "credit", "cause", "period"),
+    *("currency", "revision", "amount", "journal", "terms"),
+    # These only lead to a result. Where they change none, nobody has gained or lost.
+    *("window_ms", "excluded_ms", "unmeasured_ms", "uptime_percent", "quarter", "calculation", "percent"),
+    *("severity", "deadline", "due_at", "at_risk_at", "at", "late_by_ms"),
+    # `Outcome` has a field for each of these.
+    *("down_ms", "met", "total"),
+}
+
+Fields = frozenset[tuple[str, str, FieldValue]]
+"""The credit that each belongs to, if any; the name of the field; and its value."""
+
+
+class Outcome(NamedTuple):
+    """All of a month, or of a ticket, that a late fact can change."""
+
+    is_missed: bool = False
+    down_ms: int = 0
+    counted_ms: int = 0
+    """The downtime after the terms' minimum and step, once the month is closed."""
+    credits: frozenset[tuple[str, int]] = frozenset()
+    """The id and the total of each."""
+    is_resolution_missed: bool = False
+    fields: Fields = frozenset()
+    """All other results, such as rights and conditions of payment."""
+
+
+def find_changes(old: Outcome, new: Outcome) -> tuple[FieldChange, ...]:
+    """The `fields` that differ. The conditions of a credit that comes or goes are no change of their own."""
+    before, after = ({(credit, name): value for credit, name, value in one.fields} for one in (old, new))
+    lasting = {"", *dict(old.credits).keys() & dict(new.credits).keys()}
+    return tuple(
+        FieldChange(name, before.get((credit, name)), after.get((credit, name)), credit or None)
+        for credit, name in sorted({one[:2] for one in old.fields ^ new.fields})
+        if credit in lasting
+    )
+
+
+def _last_fields(structs: Iterable[Struct], credit: str = "") -> Fields:
+    """The last value of each result. What is false or null counts as absent."""
+    last = {name: value for one in structs for name, value in _flatten(one)}
+    return frozenset(
+        (credit, name, value) for name, value in last.items() if value is not None and value is not False
+    )
+
+
+def _flatten(struct: Struct, prefix: str = "") -> Iterator[tuple[str, FieldValue]]:
+    for name, value in asdict(struct).items():
+        if name in _NO_RESULTS:
+            continue
+        if isinstance(value, Struct):
+            yield prefix + name, True
+            yield from _flatten(value, f"{prefix}{name}_")
+        else:
+            yield prefix + name, value if value is None or isinstance(value, int) else str(value)
+
+
+def ticket_outcome(ticket: TicketHistory, emitted: Iterable[EmittedEvent]) -> Outcome:
+    """The outcome of a ticket that has caused the events `emitted`."""
+    is_missed = ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
+    is_unresolved = ticket.resolution is not None and ticket.resolution.missed
+    uncovered = () if ticket.covered else [("", "uncovered", True)]
+    return Outcome(
+        is_missed, is_resolution_missed=is_unresolved, fields=_last_fields(emitted).union(uncovered)
+    )
+
+
+def quota_fields(
+    subscription: SubscriptionHistory,
+    years: Iterable[date],
+    tickets: Mapping[str, TicketHistory],
+    terms: TermsVersions,
+    now: int,
+) -> dict[date, Fields]:
+    """The results of quota years as of `now` (ms), by their first month. It opens these `years` in the
+    subscription, and counts the work on `tickets`."""
+    subscription.quota_years = {day: QuotaYear(-1, "") for day in years}
+    subscription.worked_tickets = dict.fromkeys(subscription.quota_years, dict.fromkeys(tickets))
+    emitted = update_quota(subscription, tickets, terms, date.min, now)
+    return {
+        calendar.month_of(day): _last_fields(one for one in emitted if one.year_starts_on == day)
+        for day in subscription.quota_years
+    }
+
+
+def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
+    """The outcomes as of `now` (ms), by month. It closes the subscription's months."""
+    subscription, key = view.subscription, ("downtime by month", view.coverage)
+    if key not in view.cache:
+        view.cache[key] = _downtime_by_month(view, now)
+    down_ms, closed = view.cache[key]
+    subscription.months = {month: ClosedMonth(0, _NO_FIGURES) for month in closed}
+    emitted = update_credits(view, view.window_start, now)
+    # An event has a credit's conditions within its calculation. The subscription keeps them by themselves.
+    granted = {
+        f"{subscription.subscription}/{key.cause}/{key.name}": one for key, one in granted_credits(view)
+    }
+    credits: dict[date, set[tuple[str, int]]] = {}
+    fields: dict[date, Fields] = {}
+    for event in emitted:
+        if isinstance(event, CreditGranted):
+            month, own = (
+                _month_of(view, event.period),
+                _last_fields([event, granted[event.credit]], event.credit),
+            )
+            credits.setdefault(month, set()).add((event.credit, event.total))
+        else:
+            month, own = date.fromisoformat(f"{event.month}-01"), _last_fields([event])
+        fields[month] = own.union(fields.get(month, ()))
+    outcomes = {}
+    for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
+        figures = subscription.months[month].figures if month in subscription.months else _NO_FIGURES
+        is_missed, earned = (figures.quarter or figures).met is False, frozenset(credits.get(month, ()))
+        outcomes[month] = Outcome(
+            is_missed, down, figures.down_ms, earned, fields=fields.get(month, frozenset())
+        )
+    return outcomes
+
+
+def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int], list[date]]:
+    """The downtime of each month so far, and which of them are closed."""
+    spans = availability_between(view, view.window_start, now)
+    down = [(start, end) for start, end, state in spans if state in DOWN_STATES]
+    month, down_ms, closed = calendar.month_of(view.subscription.starts_on), {}, []
+    while (bounds := month_bounds(view, month))[0] < min(now, view.window_end):
+        down_ms[month] = total_ms(clip(down, *bounds))
+        if view.terms_of(month).terms.uptime and has_window(view, month) and closes_at(view, month) <= now:
+            closed.append(month)
+        month = calendar.next_month(month)
+    return down_ms, closed
+
+
+def _month_of(view: SubscriptionView, period: str) -> date:
+    """The month in which an outage began or a response was due, or with which a period is judged."""
+    if (dates := period_dates(period)) is None:
+        return calendar.month_of(calendar.local_date(parse_instant(period), view.zone))
+    if is_quarter(period):
+        return next(month for month in months_of_quarter(dates[0]) if ends_quarter(view, month))
+    return dates[0]

@@ -1,0 +1,130 @@
+"""Rebuilds timelines, subscriptions and terms from their facts, with some facts withheld.
+
+A withheld fact counts only from when it was recorded; an uptime that is not the probes' own does not count at
+all. With nothing withheld, the result is the projection's: events that it rejects are skipped here, too.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Container, Iterable
+from contextlib import suppress
+from datetime import date, timedelta
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from services.sla.late_facts.facts import Fact
+from services.sla.projections.measures import timeline
+from services.sla.projections.measures.failed_requests import add_count, check_count
+from services.sla.projections.measures.subscriptions import (
+    SubscriptionHistory,
+    change_subscription,
+    start_subscription,
+)
+from services.sla.projections.measures.timeline import Timeline
+from shared import events
+from shared.calendar import local_date
+from shared.money import Amount
+from shared.terms.plans import ByDate
+from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
+from shared.time import Instant
+
+T = TypeVar("T")
+Withheld = Container[int]
+"""The offsets of facts."""
+
+
+def rebuild_timeline(
+    facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int
+) -> Timeline:
+    """A target that is observed until `through` (ms), and by the probes until `probed_through`."""
+    target = Timeline(through=through)
+    for fact in facts:
+        counts, recorded_at = fact.offset not in withheld, Instant(fact.recorded_at)
+        match event := fact.event:
+            case events.TargetStateChanged() if counts:
+                timeline.record_state(target, event.at, event.state)
+            case events.TargetsObserved() if not counts:
+                target.through = probed_through
+            case events.DowntimeCorrected() if counts and event.starts_at <= event.ends_at:
+                timeline.add_correction(target, event)
+            case events.RequestsCounted() if counts and not check_count(event):
+                add_count(target, event)
+            case events.MaintenanceAnnounced() if event.starts_at <= event.ends_at:
+                if counts:
+                    timeline.announce_maintenance(target, event)
+                elif event.starts_at >= recorded_at:
+                    timeline.announce_maintenance(target, replace(event, announced_at=recorded_at))
+            case events.MaintenanceCancelled() if event.maintenance in target.maintenance:
+                timeline.cancel_maintenance(target, event if counts else replace(event, at=recorded_at))
+    return target
+
+
+def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
+    """A subscription without months and credits. `facts` begin with its start. A withheld start counts from
+    the day on which it was recorded, because it can take nothing away; all else from the day after."""
+    first, *others = facts
+    assert isinstance(first.event, events.SubscriptionStarted)  # noqa: S101
+    true, own = start_subscription(first.event), start_subscription(first.event)
+    if first.offset in withheld:
+        own.targets = _splice(
+            ByDate([own.starts_on], [()]), true.targets, local_date(first.recorded_at, zone)
+        )
+    for fact in others:
+        event, since = fact.event, _day_after(fact, zone) if fact.offset in withheld else None
+        if isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= own.starts_on:
+            if since and own.ends_on and max(own.ends_on, since) < (event.ends_on or date.max):
+                _interrupt(own, own.ends_on, since)
+                own.ends_on = event.ends_on
+            else:
+                own.ends_on = min(own.ends_on or since, since) if since else event.ends_on
+        elif isinstance(event, events.SubscriptionChanged) and (event.price or 0) >= 0:
+            change_subscription(true, event)
+            if since is None:
+                change_subscription(own, event)
+                continue
+            own.prices = _splice(own.prices, true.prices, since)
+            own.targets = _splice(own.targets, true.targets, since)
+            own.plans = true.plans and _splice(
+                own.plans or ByDate([own.starts_on], [None]), true.plans, since
+            )
+    return own
+
+
+def _interrupt(subscription: SubscriptionHistory, first: date, end: date) -> None:
+    """Leaves the subscription without targets and without a fee in [first, end), as if it had ended."""
+    if first < end:
+        targets, prices = subscription.targets, subscription.prices
+        subscription.targets = _splice(_splice(targets, ByDate([first], [()]), first), targets, end)
+        subscription.prices = _splice(_splice(prices, ByDate([first], [Amount(0)]), first), prices, end)
+
+
+def _splice(before: ByDate[T], after: ByDate[T], day: date) -> ByDate[T]:
+    """The values of `before` until `day`, and those of `after` from then on."""
+    old, new = bisect_left(before.days, day), bisect_left(after.days, day)
+    spliced = ByDate(before.days[:old] + after.days[new:], before.values[:old] + after.values[new:])
+    if not spliced.days or spliced.on(day) != after.on(day):
+        spliced.change(day, after.on(day))
+    return spliced
+
+
+def rebuild_terms(facts: Iterable[Fact], withheld: Withheld, true: TermsVersions) -> TermsVersions:
+    """The versions of the terms. One that is withheld takes effect on the day after it was recorded."""
+    terms, dated, withheld_at = TermsVersions(), [], None
+    for fact in facts:
+        assert isinstance(fact.event, events.TermsPublished)  # noqa: S101
+        with suppress(TermsRejected):
+            publish_terms(terms, fact.event, fact.recorded_at)
+            new = terms.accepted[-1]
+            # A customer's file repeats a publication for each further plan, and the repeat waits with it.
+            withheld_at = fact.recorded_at if fact.offset in withheld else withheld_at
+            earliest = _day_after(fact, terms.zone) if fact.recorded_at == withheld_at else date.min
+            dated.append((max(earliest, new.effective_on), new))
+    in_force = dict(sorted(dated, key=lambda one: (one[0], one[1].effective_on)))
+    versions = [replace(one, effective_on=day) for day, one in in_force.items()]
+    return replace(true, versions=versions, accepted=terms.accepted)
+
+
+def _day_after(fact: Fact, zone: str) -> date:
+    return local_date(fact.recorded_at, zone) + timedelta(days=1)

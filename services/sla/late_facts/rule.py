@@ -1,0 +1,226 @@
+"""The one rule for late facts.
+
+An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
+it states, or states an uptime that is not the probes' own. Three timely events are treated alike, because the
+vendor alone can undo a promise with them: a count of requests that overrules measured downtime, the
+lowering of a severity, and the closing of an unanswered ticket.
+
+Events that are late if they change anything are *candidates*. History is computed as if none of them reached
+back before it was recorded, and again with one more each time. So an effect that shows only when the month
+closes is found, two events cannot cover for each other, and the effects add up.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections.abc import Iterable, Iterator
+from datetime import date
+from typing import NamedTuple
+
+from msgspec import UNSET
+
+from services.sla.late_facts.facts import Fact
+from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.promises.deadlines import is_higher
+from shared import events
+from shared.calendar import day_start
+from shared.contracts.status.late_facts import LateKind
+from shared.time import DAY, HOUR, MINUTE, SECOND
+
+GRACE_MS = 15 * MINUTE
+_TOGETHER_MS = SECOND
+"""The events of one command are recorded within this time of one another."""
+_NOT_THE_PROBES = ("state", "correction", "import")
+_TIMELY = ("overruling", "future", "lowering", "unanswered")
+_TICKET_KINDS: dict[type, LateKind] = {
+    events.SeverityChanged: "severity",
+    events.FirstResponseSent: "response",
+    events.TicketClosed: "closing",
+    events.TicketReopened: "reopening",
+    events.TicketWithdrawn: "withdrawal",
+}
+
+
+class Candidate(NamedTuple):
+    """A fact that is late if it changes anything."""
+
+    kind: LateKind
+    stated_at: int
+    fact: Fact
+    detail: str = ""
+    """As in `LateFact`."""
+    is_outside: bool = False
+    """Whether it is an observation, or a state from before or after the subscription had the target."""
+
+    @property
+    def delay_ms(self) -> int:
+        count = self.fact.event
+        return self.fact.recorded_at - (
+            _counted_at(count) if isinstance(count, events.RequestsCounted) else self.stated_at
+        )
+
+
+def _counted_at(count: events.RequestsCounted) -> int:
+    return min(count.until, count.since + HOUR)  # agents count up to an hour at once
+
+
+Step = list[Candidate]
+"""Candidates that are judged and shown as one."""
+
+
+def offsets_of(candidates: Iterable[Candidate]) -> frozenset[int]:
+    """The offsets by which candidates are withheld."""
+    return frozenset(one.fact.offset for one in candidates)
+
+
+def find_candidates(
+    facts: Iterable[Fact], zone: str, outages: list[DownSpan] | None = None
+) -> list[Candidate]:
+    """The candidates among the facts of one target, subscription or ticket, or of the terms. `outages` are
+    the target's, in order, as they were reported.
+
+    The probes' own states are never candidates, however long an agent has kept its results on disk.
+    """
+    stating, starts_on, ends_on = [], date.min, date.max
+    for fact, detail in find_details(facts, outages):
+        found = _statement(fact, zone)
+        if isinstance(event := fact.event, events.SubscriptionStarted):
+            starts_on = event.starts_on
+        elif isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= starts_on:
+            if ends_on < (event.ends_on or date.max):  # it reaches back to the end that it replaces
+                found, detail = ("end", day_start(ends_on, zone)), "extension"
+            ends_on = event.ends_on or date.max
+        stating += [Candidate(*found, fact, detail)] if found else []
+    return [
+        one
+        for one in stating
+        if one.delay_ms > GRACE_MS or one.kind in _NOT_THE_PROBES or one.detail in _TIMELY
+    ]
+
+
+def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -> Iterator[tuple[Fact, str]]:
+    """Yields each fact with its `LateFact.detail`. The arguments are those of `find_candidates`."""
+    severity: events.Severity = "limited"
+    is_answered, recent = False, list[events.RequestsCounted]()
+    for fact in facts:
+        detail = ""
+        match event := fact.event:
+            case events.TicketOpened():
+                severity = event.severity
+            case events.SeverityChanged():
+                detail, severity = "lowering" if is_higher(severity, event.severity) else "", event.severity
+            case events.FirstResponseSent():
+                is_answered = True
+            case events.TicketClosed() if not is_answered:
+                detail = "unanswered"
+            case events.WorkLogged() | events.WorkCorrected():
+                detail = "work"
+            case events.RequestsCounted():
+                if event.until > fact.recorded_at + GRACE_MS:
+                    detail = "future"
+                elif fact.recorded_at - _counted_at(event) <= GRACE_MS and _overrules(
+                    event, outages or [], recent
+                ):
+                    detail = "overruling"
+                recent = [one for one in (*recent, event) if one.until > fact.recorded_at - HOUR - GRACE_MS]
+        yield fact, detail
+
+
+def _overrules(
+    count: events.RequestsCounted, outages: list[DownSpan], earlier: list[events.RequestsCounted]
+) -> bool:
+    """Whether a count states less downtime than the outages have in its interval, or than an `earlier` count
+    that it replaces."""
+    down_ms = total_ms(_overlaps(outages, count.since, count.until))
+    return (count.until - count.since) * count.failed < down_ms * count.total or any(
+        count.failed * one.total < one.failed * max(count.total, 1)
+        for one in earlier
+        if one.since < count.until and count.since < one.until
+    )
+
+
+def _overlaps(spans: list[DownSpan], start: int, end: int) -> list[DownSpan]:
+    """The parts of ascending, separate `spans` inside [start, end)."""
+    first, last = (bisect_left(spans, (at,)) for at in (start, end))
+    return clip(spans[max(first - 1, 0) : last], start, end)
+
+
+def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
+    """What kind of thing an event states, and about which time at the earliest. A date begins at midnight."""
+    match event := fact.event:
+        case events.TargetStateChanged(at=at) | events.TargetsObserved(through=at):
+            return ("state", at) if fact.stated else None
+        case events.RequestsCounted():
+            return "requests", event.since
+        case _ if isinstance(event, events.TicketEvent) and not isinstance(event, events.TicketOpened):
+            return _TICKET_KINDS.get(type(event), "change"), event.at
+        case events.DowntimeCorrected():
+            return "import" if event.imported else "correction", event.starts_at
+        case events.MaintenanceAnnounced():
+            return "maintenance", min(event.announced_at, event.starts_at)
+        case events.MaintenanceCancelled():
+            return "maintenance", event.at
+        case events.SubscriptionStarted():
+            return "start", day_start(event.starts_on, zone)
+        case events.SubscriptionChanged():
+            changes: dict[LateKind, bool] = {
+                "price": isinstance(event.price, int),
+                "plan": event.plan is not UNSET,
+                "targets": isinstance(event.targets, tuple),
+            }
+            kinds = [kind for kind, is_changed in changes.items() if is_changed]
+            return kinds[0] if len(kinds) == 1 else "change", day_start(event.effective_on, zone)
+        case events.SubscriptionCancelled() if event.ends_on:
+            return "end", day_start(event.ends_on, zone)
+        case events.TermsPublished():
+            return "terms", max(day_start(event.effective_on, zone), 0)
+    return None
+
+
+def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
+    """Groups candidates of one kind that were recorded together, such as an import, and the running reports
+    of another monitor. One that goes back on its group begins a new step, lest the two cancel out unseen.
+
+    The start of a subscription comes first, and another monitor's states next: nothing has an effect without
+    them.
+    """
+    steps: list[Step] = []
+    latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
+    reports: Step = []
+    last_states: dict[str | None, int] = {}
+    for one in sorted(candidates, key=lambda one: one.fact.offset):
+        target = getattr(one.fact.event, "target", None) or getattr(one.fact.event, "ticket", None)
+        if one.kind == "state":
+            last = last_states.get(target, -1)
+            last_states[target] = last if one.is_outside else max(last, one.stated_at)
+            if one.is_outside or (one.delay_ms < DAY and one.stated_at > last):
+                reports.append(one)
+                continue
+        step, by_target = latest.get((one.kind, one.detail), ([], {}))
+        if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target, [])):
+            step, by_target = latest[one.kind, one.detail] = [], {}
+            steps.append(step)
+        step.append(one)
+        if isinstance(count := one.fact.event, events.RequestsCounted):
+            insort(by_target.setdefault(target, []), (count.since, count.until))
+        else:
+            by_target[target] = [(one.stated_at, one.stated_at)]
+    return sorted(filter(None, [reports, *steps]), key=lambda step: step[0].kind != "start")
+
+
+def _continues(one: Candidate, last: Candidate) -> bool:
+    is_running_report = one.kind == "requests" and max(one.delay_ms, last.delay_ms) < DAY
+    batch = getattr(one.fact.event, "batch", None)
+    is_same_batch = batch is not None and batch == getattr(last.fact.event, "batch", None)
+    return is_running_report or is_same_batch or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
+
+
+def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
+    """`stated` is what the group has about the same target or ticket: the intervals of its counts, which may
+    come in any order, or else the last time. An import states its whole period and then its outages."""
+    match event := one.fact.event:
+        case events.RequestsCounted():
+            return bool(_overlaps(stated, event.since, event.until))
+        case events.DowntimeCorrected(imported=True, state="down"):
+            return False
+    return bool(stated) and one.stated_at <= stated[0][0]

@@ -1,0 +1,84 @@
+"""When a subscription has had each target. A customer's file has nothing of a target outside these times, so
+a late fact must not depend on anything else: the file and the journal would disagree about it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from services.sla.late_facts.rule import Candidate
+from services.sla.projections.measures.availability import SubscriptionView, target_periods
+from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.spans import merge_overlaps
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
+from services.sla.projections.measures.timeline import NEVER
+from shared import events
+from shared.calendar import local_date
+from shared.terms.versions import TermsVersions
+from shared.time import Instant
+
+Times = dict[str, list[tuple[int, int]]]
+"""By target, ascending spans (ms)."""
+
+
+def cut_out(spans: list[tuple[int, int]], start: int, end: int) -> list[tuple[int, int]]:
+    """The parts of `spans` outside [start, end)."""
+    return clip(spans, -NEVER, start) + clip(spans, end, NEVER)
+
+
+def extend_times(
+    times: Times, recorded_at: int, subscriptions: Iterable[SubscriptionHistory], terms: TermsVersions
+) -> Times:
+    """The times after an event has left the subscriptions as they are. A target that it took off keeps the
+    time before the event was recorded."""
+    times = {target: clip(spans, -NEVER, recorded_at) for target, spans in times.items()}
+    for target, span in (one for subscription in subscriptions for one in _periods(subscription, terms)):
+        times[target] = merge_overlaps([*times.get(target, ()), span])
+    return times
+
+
+def _periods(
+    subscription: SubscriptionHistory, terms: TermsVersions
+) -> Iterator[tuple[str, tuple[int, int]]]:
+    view = SubscriptionView(subscription, {}, terms, {})
+    for start, end, targets in target_periods(view, view.window_start, view.window_end):
+        yield from ((target, (start, end)) for target in targets)
+
+
+def hide_other_times(
+    times: Times, rebuilt: SubscriptionHistory, true: SubscriptionHistory, terms: TermsVersions
+) -> frozenset[events.DowntimeCorrected]:
+    """Returns corrections that hide each target wherever `rebuilt` has it outside its `times`.
+
+    A withheld removal leaves a target in the subscription until the next midnight. But the customer's file
+    has nothing about it after the removal was recorded.
+    """
+    hidden = set()
+    for target, span in _periods(rebuilt, terms):
+        outside = [span]
+        for since, until in times.get(target, ()):
+            outside = cut_out(outside, since, until)
+        for start, end in outside:
+            day = local_date(start, terms.zone)
+            state: events.State = "up" if is_active(true, day) and true.targets.on(day) else "unmeasured"
+            hidden.add(
+                events.DowntimeCorrected(target, Instant(start), Instant(end), state, "", "", Instant(NEVER))
+            )
+    return frozenset(hidden)
+
+
+def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) -> Iterator[Candidate]:
+    """The candidates of a target, as far as they are about its times."""
+    for one in candidates:
+        match event := one.fact.event:
+            case (
+                events.DowntimeCorrected(starts_at=start, ends_at=end)
+                | events.RequestsCounted(since=start, until=end)
+            ):
+                if inside := clip(spans, start, end):
+                    yield one._replace(stated_at=inside[0][0])
+            case events.TargetStateChanged() if not any(start < event.at < end for start, end in spans):
+                yield one._replace(is_outside=True)
+            case events.TargetsObserved():
+                yield one._replace(is_outside=True)
+            case _:
+                yield one

@@ -1,0 +1,190 @@
+"""Replays one ticket by the projection's own rules, with some of its facts withheld."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import date
+from typing import Any, NamedTuple, cast
+
+from msgspec.structs import replace
+
+from services.sla.late_facts.facts import Fact
+from services.sla.late_facts.outcomes import Outcome, ticket_outcome
+from services.sla.late_facts.rebuild import Withheld, rebuild_subscription
+from services.sla.late_facts.rule import Candidate, Step, find_candidates, find_details, offsets_of
+from services.sla.late_facts.shared_facts import SharedFacts
+from services.sla.projections.engine.history import History, InvalidEvent
+from services.sla.projections.engine.tickets import Tickets
+from services.sla.projections.measures.subscriptions import (
+    LateTicket,
+    SubscriptionHistory,
+    start_subscription,
+)
+from services.sla.projections.promises.deadlines import (
+    Resolution,
+    ResponseTerms,
+    TicketHistory,
+    WorkEntry,
+    is_higher,
+)
+from services.sla.projections.promises.quota import count_work
+from shared import events
+from shared.money import Amount
+from shared.time import DAY
+
+
+class ReplayedTicket(NamedTuple):
+    """A ticket, what it comes to, and what its subscription has noted about a late response."""
+
+    ticket: TicketHistory
+    outcome: Outcome
+    late: LateTicket | None
+
+
+class TicketFacts:
+    """The `facts` of a ticket, from its opening on, under the subscription `true` with the facts `own`.
+
+    `contract` has the candidates of the subscription and of the terms. `moved` has the openings of tickets
+    that were withdrawn as of their receipt, by that instant. A move opens the new ticket with the severity
+    that the old one was lowered to, so that opening counts as a lowering.
+    """
+
+    def __init__(
+        self,
+        shared: SharedFacts,
+        true: SubscriptionHistory,
+        facts: list[Fact],
+        own: list[Fact],
+        contract: Step,
+        moved: Mapping[int, list[Fact]],
+    ) -> None:
+        self._shared, self._true, self._facts, self._own = shared, true, facts, own
+        self._replayed: dict[frozenset[int], ReplayedTicket] = {}
+        self.opened = opened = cast(events.TicketOpened, facts[0].event)
+        # Work is often logged a day later, which matters only across the end of a year or of the service.
+        self.candidates = [
+            one
+            for one in find_candidates(facts, shared.zone)
+            if one.detail != "work"
+            or self._count_work(one.stated_at) != self._count_work(one.fact.recorded_at)
+        ]
+        self._first_severity = opened.severity
+        for earlier in moved.get(opened.received_at, ()):
+            severity = cast(events.TicketOpened, earlier.event).severity
+            if earlier.offset < facts[0].offset and is_higher(severity, self._first_severity):
+                self._first_severity = severity
+        if self._first_severity != opened.severity:
+            self.candidates.append(Candidate("severity", facts[0].recorded_at, facts[0], "lowering"))
+        # A withheld change applies from the next midnight, so it cannot reach a ticket two days later.
+        self.candidates += [
+            one
+            for one in contract
+            if one.kind != "start" and one.fact.offset < facts[0].offset
+            if opened.received_at < one.fact.recorded_at + 2 * DAY
+        ]
+        self._offsets = offsets_of(self.candidates)
+
+    def replay(self, withheld: frozenset[int]) -> ReplayedTicket:
+        """The ticket as it stands today if the facts at these offsets are withheld."""
+        withheld &= self._offsets
+        if withheld not in self._replayed:
+            shared, name, offset = self._shared, self.opened.ticket, self._facts[0].offset
+            known = [one for one in self._own if one.offset < offset]
+            subscription = rebuild_subscription(known, withheld, shared.zone)
+            history = History(
+                recorded_at=shared.history.recorded_at,
+                terms=shared.terms_after(offset, withheld),
+                subscriptions={subscription.subscription: subscription},
+            )
+            severity = self._first_severity if offset in withheld else None
+            emitted = replay_ticket(history, self._facts, withheld, severity=severity)
+            ticket, late = history.tickets[name], (subscription.late_tickets or {}).get(name)
+            self._replayed[withheld] = ReplayedTicket(ticket, ticket_outcome(ticket, emitted), late)
+        return self._replayed[withheld]
+
+    def can_change_months(self) -> bool:
+        """Whether its candidates can change a credit or a quota."""
+        offsets = sorted(self._offsets)
+        replays = (self.replay(frozenset(offsets[index:])) for index in range(len(offsets) + 1))
+        has_work = any(one.detail == "work" for one in self.candidates)
+        return has_work or len({(one.late, one.ticket.covered) for one in replays}) > 1
+
+    def _count_work(self, at: int) -> object:
+        return count_work(self._true, WorkEntry(1, at), self._shared.history.terms)
+
+
+def replay_ticket(
+    history: History,
+    facts: Sequence[Fact],
+    withheld: Withheld,
+    tickets: Tickets | None = None,
+    severity: events.Severity | None = None,
+) -> list[events.EmittedEvent]:
+    """Adds the ticket to `history`, as of its time, and returns the events that it causes, but for credits.
+    `facts` begin with the opening, and `history` has the subscription and the terms that were known then.
+    `severity` replaces that of the opening.
+
+    A withheld event happens when it was recorded. A withheld lowering of the severity does not happen at all,
+    and a withheld closing of the unanswered ticket waits for the first response.
+    """
+    opened, tickets = facts[0].event, tickets or Tickets(history)
+    assert isinstance(opened, events.TicketOpened)  # noqa: S101
+    name, emitted, closing = (
+        opened.ticket,
+        [*tickets.apply(replace(opened, severity=severity or opened.severity))],
+        None,
+    )
+
+    def advance_clock(now: int) -> None:
+        while _is_due(history.tickets[name], now):
+            emitted.append(tickets.on_due(name))
+            tickets.credit_lateness(name, history.tickets[name], now)
+        while _is_due(history.tickets[name].resolution, now):
+            emitted.extend(tickets.on_resolution_due(name))
+
+    for fact, detail in list(find_details(facts))[1:]:
+        advance_clock(fact.recorded_at)
+        event: Any = fact.event
+        if is_withheld := fact.offset in withheld:
+            event = replace(event, at=max(event.at, fact.recorded_at))
+        if isinstance(event, events.SeverityChanged) and (is_withheld or detail != "lowering"):
+            # Only a rise counts: without the lowering before it, a later rise may lead downwards.
+            if not is_higher(event.severity, history.tickets[name].severity):
+                continue
+        elif is_withheld and detail == "unanswered":
+            closing = event
+            continue
+        with suppress(InvalidEvent):
+            emitted += tickets.apply(event)
+        if closing and isinstance(event, events.FirstResponseSent):
+            emitted += tickets.apply(replace(closing, at=max(closing.at, event.at)))
+        if isinstance(event, events.FirstResponseSent | events.TicketReopened):
+            closing = None
+    advance_clock(history.recorded_at)
+    return emitted
+
+
+def rebuild_ticket(
+    facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
+) -> TicketHistory:
+    """A ticket's deadlines under given `terms` at `now` (ms). `facts` begin with its opening."""
+
+    class UnderTerms(Tickets):
+        def terms_of(self, *_: object, **__: object) -> ResponseTerms:
+            return terms
+
+    own = list(facts)
+    opened = own[0].event
+    assert isinstance(opened, events.TicketOpened)  # noqa: S101
+    name, always = opened.subscription or "", date(1970, 1, 1)
+    start = events.SubscriptionStarted(
+        opened.account, name, terms.deployment, (), Amount(0), "", "year", always, ""
+    )
+    history = History(recorded_at=now, subscriptions={name: start_subscription(start)})
+    replay_ticket(history, own, withheld, UnderTerms(history))
+    return history.tickets[opened.ticket]
+
+
+def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:
+    return deadline is not None and deadline.timer_at is not None and deadline.timer_at <= now

@@ -1,0 +1,203 @@
+"""Closed months and credits: computed from history, and corrected whenever history changes.
+
+What a month's uptime is, and what each credit should be, follows from history and terms alone. Where that
+differs from what was published before, a new revision is published with the difference; nothing is edited.
+"""
+
+from __future__ import annotations
+
+from datetime import date
+
+from msgspec.structs import replace
+
+from services.sla.projections.engine.findings import Findings, review_since
+from services.sla.projections.measures.availability import SubscriptionView, TermsUse, month_bounds
+from services.sla.projections.measures.credit_amounts import CreditAmount, no_credit
+from services.sla.projections.measures.credit_keys import (
+    CreditKey,
+    granted_like,
+    month_key,
+    outage_key,
+    quarter_key,
+)
+from services.sla.projections.measures.periods import month_name
+from services.sla.projections.measures.sorted_dict import keys_since, set_by_key
+from services.sla.projections.measures.subscriptions import (
+    ClosedMonth,
+    GrantedCredit,
+    MonthFigures,
+    SubscriptionHistory,
+)
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.caps import apply_caps
+from services.sla.projections.promises.late_credits import (
+    growing_since,
+    late_credits,
+    next_conclusion,
+    unanswered_since,
+)
+from services.sla.projections.promises.outages import outage_credit, terms_of_outage
+from services.sla.projections.promises.termination import right_to_terminate
+from services.sla.projections.promises.uptime import next_close, shortfall_credit
+from shared import calendar
+from shared.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
+from shared.money import Amount
+
+_NOT_YET_COMPUTED = MonthFigures(-1, 0, 0, 0, None, None, "")
+
+
+def next_due(view: SubscriptionView) -> int | None:
+    """The next instant (ms) at which a month closes or the service window ends."""
+    subscription, closing = view.subscription, next_close(view)
+    due = NEVER if closing is None else closing[0]
+    if subscription.ends_on is not None and subscription.evaluated_at < view.window_end:
+        due = min(due, view.window_end)
+    if subscription.late_tickets and growing_since(view) < NEVER:
+        due = min(due, next_conclusion(view))
+    return due if due < NEVER else None
+
+
+def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
+    """Closes the month that is due at `due` (ms), if one is, and returns the events of that instant."""
+    since = min(due, growing_since(view)) if view.subscription.late_tickets else due
+    closing = next_close(view)
+    if closing is not None and closing[0] <= due:
+        month = closing[1]
+        set_by_key(view.subscription.months, month, ClosedMonth(0, _NOT_YET_COMPUTED))
+        since = min(since, month_bounds(view, month)[0])
+    return update_credits(view, since, due)
+
+
+def on_change(view: SubscriptionView, day: date, now: int) -> list[MonthClosed | Credit]:
+    """Updates months and credits at `now` (ms), after the subscription or the terms changed from `day` on."""
+    subscription = view.subscription
+    if view.uses.caps and day > subscription.starts_on:  # a cap can be a share of a whole billing period
+        day = calendar.term_of(day, subscription.starts_on, subscription.term_months)[0]
+    since = calendar.day_start(day, view.zone)
+    return update_credits(
+        view, min(since, unanswered_since(view)) if subscription.late_tickets else since, now
+    )
+
+
+def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthClosed | Credit]:
+    """Updates the closed months and credits after history changed from `since` on (both in ms).
+
+    Returns an event for each one that differs from what was published before.
+    """
+    subscription = view.subscription
+    if now > subscription.evaluated_at:
+        subscription.evaluated_at = now
+    now = subscription.evaluated_at
+    review = review_since(view, since, now)
+
+    months: list[MonthClosed | Credit] = []
+    periods: dict[CreditKey, CreditAmount] = {}
+    quarters: dict[date, CreditAmount] = {}
+    uses = view.cache.get(TermsUse) or view.uses  # every month asks, so a call is saved
+    for month, figures, shortfall in review.months:
+        closed = subscription.months[month]
+        if uses.termination and right_to_terminate(view, month, figures):
+            figures = replace(figures, may_terminate=True)
+        if figures != closed.figures:
+            closed.revision, closed.figures = closed.revision + 1, figures
+            months.append(_month_closed(subscription, month, closed.revision, figures))
+        amount = shortfall and shortfall_credit(view, month, shortfall)
+        if amount and figures.quarter:
+            quarters[calendar.quarter_of(month)], amount = amount, None
+        if amount or month in subscription.uptime_credits:
+            periods[month_key(view, month)] = amount or no_credit(figures.terms)
+    if quarters or subscription.quarter_credits:
+        periods |= _quarter_credits(view, calendar.quarter_of(review.first_month), quarters)
+        periods = dict(sorted(periods.items(), key=lambda item: item[0].name))
+    earned = _outage_credits(view, review.start, review.findings) | periods
+    if subscription.late_tickets:
+        earned |= late_credits(view, review.start, now)
+    if not earned:
+        return months
+    if uses.caps:
+        earned = apply_caps(view, earned)
+    credits = [
+        event for key, amount in earned.items() if (event := _revise_credit(subscription, key, amount))
+    ]
+    if uses.caps:  # decreases first, so that no consumer ever sees a cap exceeded
+        credits.sort(key=lambda credit: credit.amount >= 0)
+    return [*months, *credits]
+
+
+def _month_closed(
+    subscription: SubscriptionHistory, month: date, revision: int, figures: MonthFigures
+) -> MonthClosed:
+    return MonthClosed(
+        subscription.account,
+        subscription.subscription,
+        month_name(month),
+        revision,
+        figures.window_ms,
+        figures.excluded_ms,
+        figures.unmeasured_ms,
+        figures.down_ms,
+        figures.uptime_percent,
+        figures.met,
+        figures.terms,
+        POSITION_PENDING,
+        figures.quarter,
+        figures.may_terminate,
+    )
+
+
+def _quarter_credits(
+    view: SubscriptionView, first: date, earned: dict[date, CreditAmount]
+) -> dict[CreditKey, CreditAmount]:
+    """The credits of the quarters from `first` on that are `earned`, or were."""
+    known = keys_since(view.subscription.quarter_credits or {}, first)
+    return {
+        quarter_key(view, quarter): earned.get(quarter) or no_credit(view.terms_of(quarter).version)
+        for quarter in (*earned, *known)
+    }
+
+
+def _outage_credits(view: SubscriptionView, start: int, findings: Findings) -> dict[CreditKey, CreditAmount]:
+    """The credits of the outages from `start` on (ms) that are long, or were."""
+    granted = view.subscription.outage_credits
+    if not findings.long_outages and not granted:
+        return {}
+    outages = {
+        spans[0][0]: outage_credit(view, spans, findings.ends.get(spans[0][0]))
+        for spans in findings.long_outages
+    }
+    # When the first terms bring another time zone, the service window can begin after a credited outage did.
+    known = keys_since(granted, start if start > view.window_start else -NEVER)
+    return {
+        outage_key(began): outages.get(began) or no_credit(terms_of_outage(view, began).version)
+        for began in sorted({*outages, *known})
+    }
+
+
+def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: CreditAmount) -> Credit | None:
+    """Returns the event that brings a credit to `amount`; None where its total is that already,
+    unless it is now to be claimed or forfeited by other rules: billing learns of those from a revision."""
+    granted = granted_like(subscription, key)
+    before = granted.get(key.entry)
+    difference = amount.total - (before.total if before else 0)
+    conditions = amount.rules.claim, amount.rules.at_end == "forfeited"
+    if difference == 0 and not (
+        before and before.total and conditions != (before.claim, before.is_forfeited)
+    ):
+        return None
+    revision = before.revision + 1 if before else 1
+    set_by_key(granted, key.entry, GrantedCredit(revision, amount.total, *conditions))
+    event = CreditGranted if revision == 1 else CreditAdjusted
+    return event(
+        subscription.account,
+        subscription.subscription,
+        f"{subscription.subscription}/{key.cause}/{key.name}",
+        revision,
+        key.cause,
+        key.period,
+        Amount(difference),
+        amount.total,
+        subscription.currency,
+        amount.terms,
+        amount.calculation,
+        POSITION_PENDING,
+    )

@@ -1,0 +1,54 @@
+"""The state of the SLA projection for one journal partition, and the digest that proves it."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+import msgspec
+from msgspec import Struct
+
+from services.sla.projections.engine.held_corrections import HeldCorrections
+from services.sla.projections.engine.ticket_store import TicketStore
+from services.sla.projections.engine.timeline_store import TimelineStore
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from shared.terms.versions import TermsVersions
+
+STATE_VERSION = 6
+"""Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
+
+EMPTY_DIGEST = sha256(b"").digest()
+"""The running digest before the first journal entry."""
+
+
+def extend_digest(digest: bytes, data: bytes) -> bytes:
+    """Returns the running digest after `data`: a journal entry, or an event that the projection emitted."""
+    return sha256(digest + data).digest()
+
+
+class InvalidEvent(ValueError):
+    """An event that contradicts the history before it. The message says how; the event changes nothing."""
+
+
+class History(Struct):
+    """Everything the SLA projection remembers of one journal partition."""
+
+    partition: int = 0
+    position: int = -1
+    """Offset of the last journal entry applied."""
+    recorded_at: int = 0
+    """When that entry was recorded (ms)."""
+    digest: bytes = EMPTY_DIGEST
+    sources: dict[str, int] = {}
+    """The highest offset applied of each "topic/partition" that journal entries were read from."""
+    terms: TermsVersions = msgspec.field(default_factory=TermsVersions)
+    notified_accounts: dict[str, set[str]] = {}
+    """By version of the terms, the accounts for which `TermsNoticeDue` was emitted."""
+    targets: TimelineStore = msgspec.field(default_factory=TimelineStore)
+    subscriptions: dict[str, SubscriptionHistory] = {}
+    tickets: TicketStore = msgspec.field(default_factory=TicketStore)
+    held: HeldCorrections | None = None
+    """While an import or a backfill is under way."""
+
+    def is_held(self, offset: int) -> bool:
+        """Whether the entry at `offset` is a correction or a count that has not taken effect yet."""
+        return self.held is not None and offset in self.held.corrections

@@ -1,0 +1,96 @@
+"""Targets that nothing happens to: most of them, most of the time.
+
+Every hour each target has been observed for another hour. As long as that only adds time in the state that
+it was in before, no month and no credit can change, and nothing is computed again.
+"""
+
+from __future__ import annotations
+
+import heapq
+from bisect import bisect_right
+from collections.abc import Iterable, Sequence
+
+from services.sla.projections.engine.timeline_store import TargetGroup, TimelineStore
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.standing_windows import time_in_windows
+from services.sla.projections.measures.timeline import NEVER, Timeline, steady_until
+from services.sla.projections.promises.uptime import closed_until
+from shared import calendar
+
+_MAX_GROUPS = 256
+"""So many lists of targets are remembered. Most come again every hour, but a producer may vary them."""
+
+
+class QuietTargets:
+    """The targets whose further observation is known to have no effect."""
+
+    def __init__(self, timelines: TimelineStore) -> None:
+        self._timelines = timelines
+        self._names: set[str] = set()
+        self._limits: list[tuple[int, str]] = []
+        """A heap of when targets stop being quiet without an event (ms)."""
+        self._groups: dict[str, TargetGroup] = {}
+        """By their first target. Only quiet targets are in a group."""
+
+    def add(self, target: str, until: int) -> None:
+        """Adds a target that is quiet until an instant (ms)."""
+        self._names.add(target)
+        if until < NEVER:
+            heapq.heappush(self._limits, (until, target))
+
+    def remove(self, targets: Iterable[str]) -> None:
+        """Removes those of the `targets` that are quiet: something has happened to them."""
+        for target in self._names.intersection(targets):
+            self._names.remove(target)
+            self._timelines.separate(target)
+
+    def observe(self, targets: Sequence[str], through: int, now: int) -> Sequence[str]:
+        """Extends the observation of the `targets` that are quiet up to `through`. Returns the others."""
+        while self._limits and self._limits[0][0] <= now:
+            self.remove([heapq.heappop(self._limits)[1]])
+        if through > now or not targets:
+            return targets
+        group = self._groups.get(targets[0])
+        if group is None or (group.targets is not targets and group.targets != targets):
+            if len(self._groups) >= _MAX_GROUPS:
+                self._groups.clear()
+            group = self._groups[targets[0]] = TargetGroup.of(targets)
+        apart = group.apart
+        if not self._timelines.extend_group(group, apart and apart & self._names, through):
+            return targets
+        return tuple(filter(apart.__contains__, targets)) if apart else ()
+
+
+def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
+    """Until when (ms) months and credits stay the same as long as `target` is only observed further.
+
+    Returns `now` where they may change at once. They can, for example, when an outage has ended and its end
+    was not observed yet.
+    """
+    timeline = view.timeline(target)
+    until = _steady_until(view, timeline, now)
+    if until <= now:
+        return now
+    if view.window_end <= timeline.through:
+        return NEVER
+    if view.window_end <= now or (closed_until(view) or -NEVER) > timeline.through:
+        return now
+    targets = view.subscription.targets
+    index = max(bisect_right(targets.days, calendar.local_date(now, view.zone)) - 1, 0)
+    if index and calendar.day_start(targets.days[index], view.zone) >= timeline.through:
+        return now
+    if index + 1 < len(targets.days):
+        until = min(until, calendar.day_start(targets.days[index + 1], view.zone))
+    others = [name for name in targets.values[index] if name != target and name in view.targets]
+    if others and target in targets.values[index]:
+        if timeline.states[-1] == "down":
+            return now  # further downtime can join outages of the others
+        until = min(until, *(_steady_until(view, view.timeline(name), now) for name in others))
+    return min(until, view.subscription.uptime_due or NEVER)
+
+
+def _steady_until(view: SubscriptionView, timeline: Timeline, now: int) -> int:
+    until, weeks = steady_until(timeline, now), view.uses.windows
+    if until > now and weeks and time_in_windows(weeks, timeline.through - 1, timeline.through, view.zone):
+        return now  # an outage that ended in a standing window is concluded after it
+    return until

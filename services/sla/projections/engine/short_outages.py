@@ -1,0 +1,63 @@
+"""A short outage in an open month changes no month and no credit, so none is computed again for it."""
+
+from __future__ import annotations
+
+from services.sla.projections.measures.availability import (
+    Availability,
+    SubscriptionView,
+    availability_outside_maintenance,
+    known_until,
+)
+from services.sla.projections.promises.uptime import closed_until
+from shared import calendar
+from shared.time import DAY
+
+_CALM = (Availability.UP, Availability.UNMEASURED)
+"""An instant in one of these states has ended every outage before it, whatever is reported later."""
+_DOWN = (Availability.DOWN, Availability.EXCLUDED_DOWN)
+
+
+def changes_nothing(view: SubscriptionView, since: int) -> bool:
+    """Whether months and credits surely stay the same after the targets changed from `since` on (ms).
+
+    They do if there was a calm instant shortly before, nothing after it was concluded, and all downtime after
+    it is too short for a credit. The answer holds for the subscription's whole cohort.
+    """
+    end, uses = known_until(view) + 1, view.uses
+    if uses.requests and end <= (closed_until(view) or 0) + 1 <= since:
+        return True  # a count in an open month, of targets that nobody has probed since the last close
+    since = min(since, end)
+    # Standing windows can last for days, and no instant in them is calm.
+    start = max(since - (7 * DAY if uses.windows else DAY), _concluded_until(view))
+    if start >= since or _targets_changed_lately(view, since, end):
+        return False
+    first_day, down_ms = calendar.local_date(start, view.zone), 0
+    names = view.subscription.targets.on(first_day)
+    for begins, ends, state in reversed(availability_outside_maintenance(view, start, end, names)):
+        if state in _DOWN:
+            down_ms += ends - begins
+        elif state in _CALM and begins < since:
+            return all(
+                terms.outage is None or down_ms <= terms.outage.longer_than_ms
+                for version in view.terms.since(first_day)
+                for terms in version.terms.of_all_plans()  # the members of a cohort differ in their plans
+            )
+    return False
+
+
+def _concluded_until(view: SubscriptionView) -> int:
+    """The first instant (ms) after all closed months, and after the start of every credited outage."""
+    return max(closed_until(view) or 0, next(reversed(view.subscription.outage_credits), 0) + 1)
+
+
+def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> bool:
+    """Whether the subscription got other targets before `end`, in the month before that of `since` or later.
+
+    A change of targets can end an outage. An observation that is ahead of the journal's time does not grant
+    that credit, but the next report about a target does: to skip that report would change a history's bytes.
+    """
+    changes = view.subscription.targets.days[1:]
+    if not changes:
+        return False
+    first = calendar.add_months(calendar.month_of(calendar.local_date(since, view.zone)), -1)
+    return any(day >= first and calendar.day_start(day, view.zone) < end for day in changes)

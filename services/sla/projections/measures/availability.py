@@ -1,0 +1,385 @@
+"""Whether a subscription was up, down, excluded or unmeasured at each instant.
+
+A subscription is down while any of its targets is down outside of excluded maintenance. Monthly uptime and
+outages are both computed from this.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Hashable, Mapping
+from datetime import date
+from enum import IntEnum
+from functools import lru_cache
+from itertools import pairwise
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.projections.measures.failed_requests import apply_counts, counts_between
+from services.sla.projections.measures.maintenance import (
+    ExcludedSpans,
+    MaintenanceBudget,
+    announced_time,
+    excluded_time,
+)
+from services.sla.projections.measures.spans import clip_states, join_equal, merge_overlaps
+from services.sla.projections.measures.standing_windows import standing_time, time_in_windows
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.measures.timeline import (
+    NEVER,
+    Timeline,
+    TimelineSpan,
+    TimelineState,
+    spans_between,
+)
+from shared import calendar
+from shared.terms.model import Week
+from shared.terms.rules import terms_of_month, terms_of_quarter
+from shared.terms.versions import TermsVersion, TermsVersions
+from shared.time import DAY, HOUR
+
+_NO_TIMELINE = Timeline()
+
+
+class Availability(IntEnum):
+    """The state of a subscription at an instant."""
+
+    UP = 0
+    UNMEASURED = 1
+    NO_DATA = 2
+    """Unmeasured, because nothing was reported about any of its targets."""
+    NO_DATA_SINCE_DOWN = 3
+    """Unmeasured, because nothing was reported about a target since it was last seen down."""
+    EXCLUDED = 4
+    EXCLUDED_DOWN = 5
+    """Excluded, and a target in maintenance was down: an outage continues through it."""
+    NO_TARGET = 6
+    DOWN = 7
+    FAILING = 8
+    """Stands for failed requests: it is downtime, but no outage."""
+    EXCLUDED_FAILING = 9
+
+
+UNMEASURED_STATES = (Availability.UNMEASURED, Availability.NO_DATA, Availability.NO_DATA_SINCE_DOWN)
+DOWN_STATES = (Availability.DOWN, Availability.FAILING)
+EXCLUDED_STATES = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN, Availability.EXCLUDED_FAILING)
+_BEYOND_LIMIT = {
+    Availability.EXCLUDED_DOWN: Availability.DOWN,
+    Availability.EXCLUDED_FAILING: Availability.FAILING,
+}
+
+Span = tuple[int, int, Availability]
+"""From one instant (ms) up to another, and the state between them."""
+_NO_SPANS: list[Span] = []
+"""Always this one object: results are cached by the identity of the list that they were computed from."""
+
+_AVAILABILITY_OF = {
+    TimelineState.UP: Availability.UP,
+    TimelineState.UNMEASURED: Availability.UNMEASURED,
+    TimelineState.NO_DATA: Availability.NO_DATA,
+    TimelineState.NO_DATA_SINCE_DOWN: Availability.NO_DATA_SINCE_DOWN,
+    TimelineState.DOWN: Availability.DOWN,
+    TimelineState.FAILING: Availability.FAILING,
+}
+
+
+class TermsUse(Struct, frozen=True):
+    """Whether any plan of any version of the terms has these rules. Without them, their work is skipped."""
+
+    quarters: bool
+    maintenance_limit: bool
+    limit_periods: frozenset[str] = frozenset()
+    windows: frozenset[Week] = frozenset()
+    requests: bool = False
+    termination: bool = False
+    caps: bool = False
+
+
+class SubscriptionView(Struct, frozen=True):
+    """A subscription with the timelines and terms that its uptime and credits are computed from.
+
+    Views of the same timelines and terms can share `cache`: thousands of subscriptions can depend on the same
+    target, and all that does not depend on their prices is then computed once.
+    """
+
+    subscription: SubscriptionHistory
+    targets: Mapping[str, Timeline]
+    terms: TermsVersions
+    cache: dict[Any, Any] = {}
+
+    @property
+    def zone(self) -> str:
+        return self.terms.zone
+
+    @property
+    def window_start(self) -> int:
+        """The first instant of the service window (ms)."""
+        return calendar.day_start(self.subscription.starts_on, self.terms.zone)
+
+    @property
+    def window_end(self) -> int:
+        """The instant at which the service window ends (ms), or NEVER."""
+        ends_on = self.subscription.ends_on
+        return NEVER if ends_on is None else calendar.day_start(ends_on, self.zone)
+
+    @property
+    def coverage(self) -> Hashable:
+        """A key that is equal for subscriptions with the same service window, targets and plans."""
+        subscription, targets = self.subscription, self.subscription.targets
+        plans = subscription.plans and self._plans
+        return (subscription.starts_on, subscription.ends_on, plans, *targets.days, *targets.values)
+
+    @property
+    def _plans(self) -> Hashable:
+        """Equal for subscriptions with the same plan on each day that both are in service."""
+        plans = self.subscription.plans
+        return plans and (*plans.values, *plans.days[1:])
+
+    def cache_key(self, start: int, end: int) -> Hashable:
+        """Returns a key that is equal for subscriptions with the same availability in [start, end), as long
+        as no limit of maintenance is reached, and the same terms for each month and outage in it."""
+        start, end = max(start, self.window_start), min(end, self.window_end)
+        # The terms of the first month and the first quarter depend on the subscription's first day.
+        month = calendar.month_of(calendar.local_date(start, self.zone))
+        of_month = self.terms_on(self.first_day(month))
+        of_quarter = self.terms_on(self.first_day(calendar.quarter_of(month)))
+        terms = of_month.number, of_month.plan, of_quarter.number, of_quarter.plan
+        return (start, end, terms, self._plans, *target_periods(self, start, end))
+
+    def timeline(self, target: str) -> Timeline:
+        """What is known about a target. Do not change it."""
+        if (found := self.cache.get(target)) is None:  # a store decodes it each time
+            found = self.cache[target] = self.targets.get(target, _NO_TIMELINE)
+        return found
+
+    def first_day(self, month: date) -> date:
+        """The first local date of the month that lies in the service window."""
+        starts_on = self.subscription.starts_on
+        return month if month > starts_on else starts_on
+
+    def terms_on(self, day: date) -> TermsVersion:
+        """The terms in force on a local date, for the plan that the subscription has then."""
+        version, plans = self.terms.on(day), self.subscription.plans
+        return version if plans is None else version.for_plan(plans.on(day))
+
+    def terms_of(self, month: date) -> TermsVersion:
+        """The terms that apply to a month: those of its first day in service, or of its quarter's."""
+        has_quarters = (self.cache.get(TermsUse) or self.uses).quarters
+        return terms_of_month(self.terms_on, month, self.subscription.starts_on, has_quarters)
+
+    def quarter_terms(self, month: date) -> TermsVersion | None:
+        """The terms of the month's quarter if that is judged as a whole, which its first day in service
+        decides; else None."""
+        if not (self.cache.get(TermsUse) or self.uses).quarters:  # every month asks, so a call is saved
+            return None
+        return terms_of_quarter(self.terms_on, month, self.subscription.starts_on)
+
+    @property
+    def uses(self) -> TermsUse:
+        """Which of the costly rules any terms have."""
+        uses: TermsUse | None = self.cache.get(TermsUse)
+        if uses is None:
+            self.cache[TermsUse] = uses = _find_uses(self.terms)
+        return uses
+
+    def bridge_ms(self, instant: int) -> int:
+        """The longest unmeasured time (ms) that counts as down when it begins at `instant`."""
+        return self.terms.bridge_hours(calendar.local_date(instant, self.zone)) * HOUR
+
+
+def _find_uses(versions: TermsVersions) -> TermsUse:
+    # A version that was replaced by another counts, too: a ticket may have been recorded under it.
+    plans = [
+        terms
+        for version in (*versions.since(date.min), *versions.accepted)
+        for terms in version.terms.of_all_plans()
+    ]
+    promises = [terms.uptime for terms in plans if terms.uptime is not None]
+    limits = {uptime.maintenance.limit.per for uptime in promises if uptime.maintenance.limit}
+    return TermsUse(
+        quarters=any(uptime.period == "quarter" for uptime in promises),
+        maintenance_limit=bool(limits),
+        limit_periods=frozenset(limits),
+        windows=frozenset(uptime.maintenance.windows for uptime in promises if uptime.maintenance.windows),
+        requests=any(uptime.measure == "requests" for uptime in promises),
+        termination=any(uptime.termination for uptime in promises),
+        caps=any(terms.credits.caps for terms in plans),
+    )
+
+
+def month_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
+    """The first instant of the calendar month and of the next one (ms)."""
+    return _month_bounds(month, view.terms.zone)
+
+
+@lru_cache(maxsize=4_096)
+def _month_bounds(month: date, zone: str) -> tuple[int, int]:
+    return calendar.day_start(month, zone), calendar.day_start(calendar.next_month(month), zone)
+
+
+def known_since(view: SubscriptionView) -> int:
+    """The first instant at which anything is known about the subscription's targets (ms), or NEVER."""
+    return min([NEVER, *[view.timeline(name).known_since for name in all_targets(view.subscription)]])
+
+
+def known_until(view: SubscriptionView) -> int:
+    """The last instant at which anything is known about the subscription's targets (ms), or -NEVER."""
+    return max([-NEVER, *[view.timeline(name).known_until for name in all_targets(view.subscription)]])
+
+
+def availability_between(view: SubscriptionView, start: int, end: int) -> list[Span]:
+    """Returns the availability from `start` to `end` within the service window, without gaps.
+
+    Neighbouring spans have different states.
+    """
+    spans = availability_without_limit(view, start, end)
+    if not view.uses.maintenance_limit:
+        return spans
+    key = "limited", id(spans), view.coverage  # `spans` stays in the cache, so its id is not used again
+    if (limited := view.cache.get(key)) is None:
+        view.cache[key] = limited = _limit_maintenance(view, spans)
+    return limited
+
+
+def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
+    """Returns `spans` with the excluded downtime beyond the limit of the terms as downtime."""
+    if not any(state in _BEYOND_LIMIT for _, _, state in spans):
+        return spans
+    start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
+    first = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
+    if "week" in (periods := view.uses.limit_periods):
+        # A week lies across the end of a year, so among other limits it links each year to the one before.
+        first = start - 8 * DAY if len(periods) == 1 else view.window_start
+    for begins, ends, state in availability_without_limit(view, first, start):
+        if state in _BEYOND_LIMIT:
+            budget.use(begins, ends)
+    limited: list[Span] = []
+    for begins, ends, state in spans:
+        if state in _BEYOND_LIMIT:
+            for since, until, day_end in budget.use(begins, ends):
+                limited += [(since, until, state), (until, day_end, _BEYOND_LIMIT[state])]
+        else:
+            limited.append((begins, ends, state))
+    limited = join_equal(limited)
+    return spans if limited == spans else limited  # the same list is the key to what others have computed
+
+
+def availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
+    """The same as `availability_between`, as if any amount of maintenance could be excluded."""
+    start, end = max(start, view.window_start), min(end, view.window_end)
+    if start >= end:
+        return _NO_SPANS
+    key = view.cache_key(start, end)
+    spans: list[Span] | None = view.cache.get(key)
+    if spans is None:
+        spans = []
+        for begins, ends, names in target_periods(view, start, end):
+            spans += _measure_targets(view, begins, ends, names)
+        view.cache[key] = spans = join_equal(spans)
+    return spans
+
+
+def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[int, int, tuple[str, ...]]]:
+    """Returns which targets the subscription depends on from when to when, within [start, end)."""
+    changes = view.subscription.targets
+    if len(changes.days) == 1 and start < end:
+        return [(start, end, changes.values[0])]
+    first = max(bisect_right(changes.days, calendar.local_date(start, view.zone)) - 1, 0)
+    periods = []
+    for index in range(first, len(changes.days)):
+        begins = start if index == first else calendar.day_start(changes.days[index], view.zone)
+        last = index + 1 == len(changes.days)
+        ends = end if last else calendar.day_start(changes.days[index + 1], view.zone)
+        if begins >= end:
+            break
+        periods.append((begins, min(ends, end), changes.values[index]))
+    return periods
+
+
+def availability_outside_maintenance(
+    view: SubscriptionView, start: int, end: int, names: tuple[str, ...]
+) -> list[Span]:
+    """Returns the availability of these targets together, by the probes, and as if all maintenance and
+    the standing windows of all terms were excluded.
+
+    Unlike a subscription's own, it does not depend on the service window.
+    """
+    timelines = [view.timeline(name) for name in names]
+    states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
+    excluded = [
+        announced_time(timeline, start, end) if timeline.maintenance else [] for timeline in timelines
+    ]
+    if weeks := view.uses.windows:
+        standing = time_in_windows(weeks, start, end, view.zone)
+        excluded = [merge_overlaps(own + standing) for own in excluded]
+    return _combine_targets(start, end, states, excluded)
+
+
+def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[str, ...]) -> list[Span]:
+    """The availability of these targets together, by the subscription's terms."""
+    timelines, zone, uses = [view.timeline(name) for name in names], view.zone, view.uses
+    since, until = start, end
+    if has_counts := uses.requests and any(timeline.counts for timeline in timelines):
+        # Whole dates, so that the pieces of a count do not depend on who asks.
+        since = calendar.day_start(calendar.local_date(start, zone), zone)
+        until = calendar.next_day_start(calendar.last_date_begun(end - 1, zone), zone)
+    states = [spans_between(timeline, since, until, view.bridge_ms) for timeline in timelines]
+    excluded = [
+        excluded_time(each, since, until, zone, view.terms_of) if each.maintenance else []
+        for each in timelines
+    ]
+    if uses.windows:
+        standing = standing_time(since, until, zone, view.terms_of)
+        excluded = [merge_overlaps(own + standing) for own in excluded]
+    if not has_counts:
+        return _combine_targets(start, end, states, excluded)
+    counts = [counts_between(timeline, since, until, zone, view.terms_of) for timeline in timelines]
+    spans = _combine_targets(since, until, apply_counts(states, counts, excluded), excluded)
+    return clip_states(spans, start, end)
+
+
+def _combine_targets(
+    start: int, end: int, states: list[list[TimelineSpan]], excluded: list[ExcludedSpans]
+) -> list[Span]:
+    if not states:
+        return [(start, end, Availability.NO_TARGET)]
+    if len(states) == 1 and not excluded[0]:
+        return [(begins, ends, _AVAILABILITY_OF[state]) for begins, ends, state in states[0]]
+    edges = {start, end}
+    edges.update(begins for spans in states for begins, _, _ in spans)
+    edges.update(edge for spans in excluded for span in spans for edge in span)
+    return [
+        (begins, ends, _availability_at(begins, states, excluded)) for begins, ends in pairwise(sorted(edges))
+    ]
+
+
+def _availability_at(
+    instant: int, states: list[list[TimelineSpan]], excluded: list[ExcludedSpans]
+) -> Availability:
+    """Down if any target is, else excluded if any target is, else unmeasured if any target is, else up."""
+    by_target = tuple([spans[bisect_right(spans, (instant, NEVER + 1)) - 1][2] for spans in states])
+    return _combine_states(by_target, tuple([bool(spans) and _covers(spans, instant) for spans in excluded]))
+
+
+@lru_cache(maxsize=1_024)
+def _combine_states(by_target: tuple[TimelineState, ...], in_maintenance: tuple[bool, ...]) -> Availability:
+    counted = [state for state, is_excluded in zip(by_target, in_maintenance, strict=True) if not is_excluded]
+    if TimelineState.DOWN in counted:
+        return Availability.DOWN
+    if TimelineState.FAILING in counted:
+        return Availability.FAILING
+    if TimelineState.DOWN in by_target:
+        return Availability.EXCLUDED_DOWN
+    if any(in_maintenance):
+        return Availability.EXCLUDED_FAILING if TimelineState.FAILING in by_target else Availability.EXCLUDED
+    if TimelineState.NO_DATA_SINCE_DOWN in by_target:
+        return Availability.NO_DATA_SINCE_DOWN
+    if len(set(by_target)) == 1:
+        return _AVAILABILITY_OF[by_target[0]]
+    return Availability.UNMEASURED
+
+
+def _covers(spans: ExcludedSpans, instant: int) -> bool:
+    index = bisect_left(spans, (instant + 1, -NEVER)) - 1
+    return index >= 0 and instant < spans[index][1]

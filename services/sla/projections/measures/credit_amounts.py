@@ -1,0 +1,136 @@
+"""How much a stretch of downtime earns: by started day or by millisecond, exact until it is rounded once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import date, timedelta
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.spans import by_date
+from services.sla.projections.measures.subscriptions import daily_rate, term_days
+from shared import calendar
+from shared.money import Amount, format_amount, format_exact, round_half_up
+from shared.terms.model import BUILT_IN, CreditTerms, Exact
+from shared.terms.versions import TermsVersion
+from shared.time import DAY
+
+DownSpan = tuple[int, int]
+"""Downtime from one instant (ms) up to another."""
+
+
+class CreditAmount(Struct, frozen=True):
+    """The total of a credit, the version of the terms it was computed by, and the calculation."""
+
+    total: Amount
+    terms: str
+    calculation: dict[str, Any]
+    rules: CreditTerms = BUILT_IN.credits
+
+
+def total_ms(spans: Iterable[DownSpan]) -> int:
+    """The length of all `spans` together (ms)."""
+    return sum(end - start for start, end in spans)
+
+
+def clip(spans: Iterable[DownSpan], start: int, end: int) -> list[DownSpan]:
+    """The parts of `spans` inside [start, end)."""
+    return [(max(a, start), min(b, end)) for a, b in spans if a < end and b > start]
+
+
+def by_started_day(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:
+    """Credits each started 24 hours of downtime with the daily rate of the local date on which they begin.
+
+    Returns hundredths of the currency unit, exact, and the lines of the calculation.
+    """
+    exact, lines = Fraction(0), []
+    counted_ms, next_day_ms = 0, 0
+    for start, end in spans:
+        while next_day_ms < counted_ms + end - start:
+            day = calendar.local_date(start + next_day_ms - counted_ms, view.zone)
+            exact += daily_rate(view.subscription, day)
+            lines.append(rate_line(view, day))
+            next_day_ms += DAY
+        counted_ms += end - start
+    return exact, lines
+
+
+def by_millisecond(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:
+    """Credits each millisecond of downtime with its share of the daily rate of its local date.
+
+    Returns hundredths of the currency unit, exact, and the lines of the calculation.
+    """
+    exact, lines = Fraction(0), []
+    for day, ms in downtime_by_date(spans, view.zone).items():
+        of_ms = calendar.next_day_start(day, view.zone) - calendar.day_start(day, view.zone)
+        exact += daily_rate(view.subscription, day) * Fraction(ms, of_ms)
+        lines.append({**rate_line(view, day), "down_ms": ms, "of_ms": of_ms})
+    return exact, lines
+
+
+def by_exact_rule(
+    view: SubscriptionView, spans: list[DownSpan], rule: Exact
+) -> tuple[Fraction, dict[str, Any]]:
+    """Credits each millisecond as many times as the rule says. Returns the last fields of the calculation."""
+    exact, lines = by_millisecond(view, spans)
+    if rule.times == 1:
+        return exact, {"days": lines}
+    return exact * Fraction(rule.times), {"days": lines, "times": str(rule.times)}
+
+
+def by_hours(view: SubscriptionView, days: Iterable[date], hours: Decimal) -> tuple[Fraction, dict[str, Any]]:
+    """Credits so many 24ths of the daily rate of each date. Returns the last fields of the calculation."""
+    days = list(days)
+    an_hour = sum((daily_rate(view.subscription, day) for day in days), Fraction(0)) * Fraction(1, 24)
+    return an_hour * Fraction(hours), {
+        "hours_of_fee": str(hours),
+        "days": [rate_line(view, day) for day in days],
+    }
+
+
+def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:
+    """The downtime (ms) on each local date that has any."""
+    down_ms: dict[date, int] = {}
+    for start, end in spans:
+        for day, since, until in by_date(start, end, zone):
+            down_ms[day] = down_ms.get(day, 0) + until - since
+    return down_ms
+
+
+def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
+    """What billing has to know about a credit whose period or outage ended on `last_day`, as fields of its
+    calculation: the plan, until when it must be claimed, and whether it is lost at the subscription's end."""
+    rules = version.terms.credits
+    conditions: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
+    if rules.claim is not None:
+        days = rules.claim.within_days
+        conditions["claim"] = {"until": None if days is None else str(last_day + timedelta(days=days))}
+    if rules.at_end != "owed":
+        conditions["at_end"] = rules.at_end
+    return conditions
+
+
+def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
+    """The daily rate of `day` in a form that a person can check: the price and the days of its term."""
+    price = view.subscription.prices.on(day)
+    return {"date": day, "price": format_amount(price), "term_days": term_days(view.subscription, day)}
+
+
+def credit_amount(
+    exact: Fraction, terms: str, calculation: dict[str, Any], rules: CreditTerms = BUILT_IN.credits
+) -> CreditAmount:
+    """Rounds `exact` (hundredths) half up, once; a total that is not above the minimum is 0. The calculation
+    keeps the fraction, in whole units."""
+    total, calculation = round_half_up(exact), {**calculation, "exact": format_exact(exact)}
+    if rules.minimum and 0 < total <= rules.minimum * 100:
+        total, calculation["minimum"] = Amount(0), str(rules.minimum)
+    return CreditAmount(total, terms, calculation, rules)
+
+
+def no_credit(terms: str) -> CreditAmount:
+    """The amount of a credit that is not earned, or no longer."""
+    return CreditAmount(Amount(0), terms, {"rule": "none", "exact": "0"})

@@ -1,0 +1,79 @@
+"""The fee that a credit or a cap is a share of: the sum of the rates of its days in service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import date
+from fractions import Fraction
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_amounts import by_hours
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from shared import calendar
+from shared.money import Amount, format_exact
+from shared.terms.model import FeeBasis, Share
+
+
+class FeePart(Struct, frozen=True):
+    """So many `days` from `first` on, each at `price` / `months` / `of_days`.
+
+    On the basis `days`, `months` is 1 and `of_days` are those of the billing period. On the others they are
+    the months of the billing period and the days of the calendar month.
+    """
+
+    first: date
+    days: int
+    price: Amount
+    months: int
+    of_days: int
+
+    @property
+    def exact(self) -> Fraction:
+        """In hundredths of the currency unit."""
+        return Fraction(self.price * self.days, self.months * self.of_days)
+
+
+def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
+    """The basis that applies: `twelfth` says nothing about monthly billing periods."""
+    return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
+
+
+def fee_parts(
+    subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis
+) -> Iterator[FeePart]:
+    """The days in service within [first, end), in runs with one rate each."""
+    day, end = max(first, subscription.starts_on), min(end, subscription.ends_on or end)
+    while day < end:
+        if fee_basis(subscription, basis) == "days":
+            months, (begins, ends) = (
+                1,
+                calendar.term_of(day, subscription.starts_on, subscription.term_months),
+            )
+        else:
+            months, begins = subscription.term_months, calendar.month_of(day)
+            ends = calendar.next_month(begins)
+        until = min(end, ends, *(change for change in subscription.prices.days if change > day))
+        yield FeePart(day, (until - day).days, subscription.prices.on(day), months, (ends - begins).days)
+        day = until
+
+
+def fee_between(subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis) -> Fraction:
+    """The fee of the days in service within [first, end): hundredths, exact."""
+    return sum((part.exact for part in fee_parts(subscription, first, end, basis)), Fraction(0))
+
+
+def by_share(
+    view: SubscriptionView, share: Share, basis: FeeBasis, period: tuple[date, date], days: list[date]
+) -> tuple[Fraction, dict[str, Any]]:
+    """Credits the share once for each of `days`: hours of that day's rate, or a percentage of the fee of
+    `period`. Returns the last fields of the calculation, too."""
+    if share.hours_of_fee is not None:
+        return by_hours(view, days, share.hours_of_fee)
+    fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
+    fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
+    percent = Fraction(share.percent_of_fee or 0) * len(days)
+    exact = fee * percent / 100
+    return exact, fields if basis == "days" else fields | {"fee_basis": basis}

@@ -1,0 +1,65 @@
+"""The period whose uptime is judged: a calendar month, or the quarter that contains it."""
+
+from __future__ import annotations
+
+from datetime import date
+from functools import lru_cache
+
+from services.sla.projections.measures.availability import SubscriptionView, month_bounds, target_periods
+from shared import calendar
+from shared.terms.model import UptimeTerms
+
+
+def period_of(view: SubscriptionView, month: date) -> tuple[date, date]:
+    """The first date of the calendar period that `month` is judged in, and the first date after it."""
+    if view.quarter_terms(month) is None:
+        return month, calendar.next_month(month)
+    quarter = calendar.quarter_of(month)
+    return quarter, calendar.add_months(quarter, 3)
+
+
+def period_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
+    """The first instant of that period and of the next one (ms)."""
+    first, end = period_of(view, month)
+    return calendar.day_start(first, view.zone), calendar.day_start(end, view.zone)
+
+
+def period_days(view: SubscriptionView, month: date) -> tuple[date, date]:
+    """The first date of that period in the service window, and the first date after its last one there."""
+    first, end = period_of(view, month)
+    return view.first_day(first), min(end, view.subscription.ends_on or end)
+
+
+def idle_time(view: SubscriptionView, month: date, uptime: UptimeTerms | None) -> tuple[int, int]:
+    """The time out of service (ms) that counts as up in the month, and in its period."""
+    if uptime is None or not uptime.whole_period:
+        return 0, 0
+    of_month, of_period = (
+        end - start - max(min(end, view.window_end) - max(start, view.window_start), 0)
+        for start, end in (month_bounds(view, month), period_bounds(view, month))
+    )
+    return of_month, of_period
+
+
+def has_window(view: SubscriptionView, month: date) -> bool:
+    """Whether the subscription is in service and has a target at any time in the month."""
+    start, end = month_bounds(view, month)
+    start, end = max(start, view.window_start), min(end, view.window_end)
+    return start < end and any(names for _, _, names in target_periods(view, start, end))
+
+
+def ends_quarter(view: SubscriptionView, month: date) -> bool:
+    """Whether the month is the last one of its quarter that has a window."""
+    in_service = [each for each in months_of_quarter(month) if has_window(view, each)]
+    return in_service[-1:] == [month]
+
+
+def months_of_quarter(month: date) -> list[date]:
+    """The three months of the calendar quarter that contains `month`."""
+    return [calendar.add_months(calendar.quarter_of(month), count) for count in range(3)]
+
+
+@lru_cache(maxsize=1_024)
+def month_name(month: date) -> str:
+    """How a month is written: "2026-11"."""
+    return f"{month.year:04d}-{month.month:02d}"

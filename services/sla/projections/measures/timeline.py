@@ -1,0 +1,283 @@
+"""A target's timeline: its state at each instant, from reported changes, corrections and maintenance.
+
+A reported state holds until the next one, and nothing is known after the last report. A short unmeasured time
+between two stretches of downtime counts as down. Corrections override everything. Times are in ms, spans
+include their start and exclude their end.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Callable, Iterator
+from enum import IntEnum
+from heapq import heappop, heappush
+from itertools import pairwise
+from operator import attrgetter
+
+from msgspec import Struct
+
+from services.sla.projections.measures.sorted_dict import insert_sorted
+from services.sla.projections.measures.spans import clip_states, join_equal
+from shared.events import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled, State
+
+NEVER = 1 << 60
+"""An instant after all others (ms)."""
+
+
+class TimelineState(IntEnum):
+    """What is known about a target at an instant."""
+
+    UP = 0
+    UNMEASURED = 1
+    """Reported as unmeasured."""
+    NO_DATA = 2
+    """Nothing was reported, not yet or no longer."""
+    NO_DATA_SINCE_DOWN = 3
+    """Nothing was reported since the target was down: the outage has not ended."""
+    DOWN = 4
+    FAILING = 5
+    """The share of a counted interval that stands for its failed requests."""
+
+
+TimelineSpan = tuple[int, int, TimelineState]
+
+_TIMELINE_STATE = {
+    "up": TimelineState.UP,
+    "down": TimelineState.DOWN,
+    "unmeasured": TimelineState.UNMEASURED,
+}
+
+
+class TimelineCorrection(Struct, frozen=True, array_like=True, gc=False):
+    """A correction by an operator, made at `at`. `number` counts those of a target in the order recorded."""
+
+    at: int
+    starts_at: int
+    ends_at: int
+    state: State
+    number: int
+    imported: bool = False
+
+
+class PlannedMaintenance(Struct, array_like=True, gc=False):
+    """The last announcement of a maintenance, and its earliest cancellation."""
+
+    starts_at: int
+    ends_at: int
+    announced_at: int
+    cancelled_at: int | None = None
+
+
+class Count(Struct, frozen=True, array_like=True, gc=False):
+    """An interval of counted requests, or a part of one with the numbers of the whole."""
+
+    starts_at: int
+    ends_at: int
+    total: int
+    failed: int
+    whole_ms: int = 0
+    """The length of the whole, by which an explanation sums up parts."""
+
+
+class Timeline(Struct, array_like=True, gc=False):
+    """Everything reported about one target."""
+
+    changed_at: list[int] = []
+    """When each state in `states` began, ascending."""
+    states: list[State] = []
+    through: int = -NEVER
+    """The latest instant up to which the target was observed."""
+    corrections: list[TimelineCorrection] = []
+    """In ascending order of `ends_at`."""
+    maintenance: dict[str, PlannedMaintenance] = {}
+    """In ascending order of `ends_at`."""
+    corrected_since: int | None = None
+    """The first instant that any correction is about."""
+    counts: list[Count] = []
+    """Ascending, without overlaps."""
+
+    @property
+    def observed_until(self) -> int:
+        """The latest instant at which the state is known from reports; -NEVER without any."""
+        return max(self.through, self.changed_at[-1]) if self.changed_at else -NEVER
+
+    @property
+    def known_since(self) -> int:
+        """The first instant at which the state is known, from reports or corrections; NEVER without any."""
+        corrected = NEVER if self.corrected_since is None else self.corrected_since
+        return min(self.changed_at[0], corrected) if self.changed_at else corrected
+
+    @property
+    def corrected_until(self) -> int:
+        """The end of the last correction; -NEVER without any."""
+        return self.corrections[-1].ends_at if self.corrections else -NEVER
+
+    @property
+    def known_until(self) -> int:
+        """The last instant at which the state is known, from reports or corrections; -NEVER without any."""
+        return max(self.observed_until, self.corrected_until)
+
+
+def record_state(timeline: Timeline, at: int, state: State) -> int:
+    """Records that `state` holds from `at` on. Returns the first instant at which the timeline may change.
+
+    Of two states reported for one instant the later one counts.
+    """
+    since = min(timeline.observed_until, at) if timeline.changed_at else at
+    index = bisect_left(timeline.changed_at, at)
+    if index < len(timeline.changed_at) and timeline.changed_at[index] == at:
+        timeline.states[index] = state
+    else:
+        timeline.changed_at.insert(index, int(at))
+        timeline.states.insert(index, state)
+    return _start_of_unmeasured(timeline, since)
+
+
+def extend_observation(timeline: Timeline, through: int) -> int:
+    """Records that the target was observed up to `through`.
+
+    Returns the first instant at which the timeline may change, or NEVER.
+    """
+    before = timeline.observed_until
+    timeline.through = max(timeline.through, int(through))
+    extended = timeline.changed_at and timeline.observed_until > before
+    return _start_of_unmeasured(timeline, before) if extended else NEVER
+
+
+def observation_reaches_back_to(timeline: Timeline) -> int:
+    """The first instant at which the timeline may change when the target is observed further."""
+    return _start_of_unmeasured(timeline, timeline.observed_until)
+
+
+def steady_until(timeline: Timeline, now: int) -> int:
+    """Until when (ms) further observation only adds time in the last state, as long as nothing is reported.
+
+    Returns `now` where it may do more: the target was not observed yet since its last change, correction or
+    maintenance.
+    """
+    next_maintenance, disturbed_until = NEVER, timeline.corrected_until
+    for maintenance in reversed(timeline.maintenance.values()):
+        if maintenance.starts_at <= now:
+            disturbed_until = max(disturbed_until, maintenance.ends_at)
+            break
+        next_maintenance = min(next_maintenance, maintenance.starts_at)
+    observed = timeline.changed_at and timeline.changed_at[-1] < timeline.through <= now
+    return next_maintenance if observed and disturbed_until < timeline.through else now
+
+
+def _start_of_unmeasured(timeline: Timeline, since: int) -> int:
+    """Where the unmeasured time that ends at `since` began, for it may now count as down; else `since`."""
+    index = bisect_left(timeline.changed_at, since)
+    while index and timeline.states[index - 1] == "unmeasured":
+        index -= 1
+        since = timeline.changed_at[index]
+    return since
+
+
+def add_correction(timeline: Timeline, event: DowntimeCorrected) -> int:
+    """Overrides the state within the corrected time. Returns its start, or NEVER if it is empty."""
+    if event.ends_at == event.starts_at:
+        return NEVER
+    number = len(timeline.corrections)
+    correction = TimelineCorrection(
+        event.at, event.starts_at, event.ends_at, event.state, number, event.imported
+    )
+    insort(timeline.corrections, correction, key=_ends_at)
+    since = timeline.corrected_since
+    timeline.corrected_since = int(event.starts_at) if since is None else min(since, int(event.starts_at))
+    return int(event.starts_at)
+
+
+_ends_at = attrgetter("ends_at")
+_by_precedence = attrgetter("at", "number")
+
+
+def maintenance_ends(_: str, maintenance: PlannedMaintenance) -> int:
+    """The sort key of `Timeline.maintenance`."""
+    return maintenance.ends_at
+
+
+def announce_maintenance(timeline: Timeline, event: MaintenanceAnnounced) -> int:
+    """Adds a maintenance, or replaces the one with the same id. Returns the first instant that may change."""
+    old = timeline.maintenance.get(event.maintenance)
+    new = PlannedMaintenance(event.starts_at, event.ends_at, event.announced_at)
+    insert_sorted(timeline.maintenance, event.maintenance, new, maintenance_ends)
+    return min(int(event.starts_at), old.starts_at if old else NEVER)
+
+
+def cancel_maintenance(timeline: Timeline, event: MaintenanceCancelled) -> int:
+    """Ends a maintenance at `event.at`, or undoes it if it has not begun.
+
+    Returns the first instant that may change. Raises KeyError for a maintenance that was never announced.
+    """
+    maintenance = timeline.maintenance[event.maintenance]
+    cancelled_at = maintenance.cancelled_at
+    maintenance.cancelled_at = int(event.at) if cancelled_at is None else min(cancelled_at, event.at)
+    return maintenance.starts_at
+
+
+def spans_between(
+    timeline: Timeline, start: int, end: int, bridge_ms: Callable[[int], int]
+) -> list[TimelineSpan]:
+    """Returns the states from `start` to `end`, without gaps. Neighbouring spans have different states.
+
+    `bridge_ms(instant)` is the longest unmeasured time that counts as down when it begins at `instant`.
+    """
+    spans = _reported_spans(timeline, start, end)
+    if any(state is TimelineState.UNMEASURED for _, _, state in spans):
+        spans = join_equal(_bridge(spans, bridge_ms))
+    spans = clip_states(spans, start, end)
+    if timeline.corrected_until <= start:
+        return spans
+    ending_later = timeline.corrections[bisect_right(timeline.corrections, start, key=_ends_at) :]
+    corrections = sorted((each for each in ending_later if each.starts_at < end), key=_by_precedence)
+    return join_equal(_correct(spans, corrections)) if corrections else spans
+
+
+def _reported_spans(timeline: Timeline, start: int, end: int) -> list[TimelineSpan]:
+    """The reported states around [start, end), with any unmeasured time at the edges in full length."""
+    changed_at, states = timeline.changed_at, timeline.states
+    if not changed_at:
+        return [(start, end, TimelineState.NO_DATA)]
+    first = bisect_right(changed_at, start) - 1
+    while first > 0 and states[first] == "unmeasured":
+        first -= 1
+    spans: list[TimelineSpan] = []
+    if first < 0:
+        spans.append((min(start, changed_at[0]), changed_at[0], TimelineState.NO_DATA))
+        first = 0
+    for index in range(first, len(changed_at) - 1):
+        spans.append((changed_at[index], changed_at[index + 1], _TIMELINE_STATE[states[index]]))
+        if changed_at[index + 1] >= end and states[index] != "unmeasured":
+            return join_equal(spans)
+    until = timeline.observed_until
+    spans.append((changed_at[-1], until, _TIMELINE_STATE[states[-1]]))
+    after = TimelineState.NO_DATA_SINCE_DOWN if states[-1] == "down" else TimelineState.NO_DATA
+    spans.append((until, max(end, until), after))
+    return join_equal(spans)
+
+
+def _bridge(spans: list[TimelineSpan], bridge_ms: Callable[[int], int]) -> list[TimelineSpan]:
+    """Turns short unmeasured time between downtime into downtime."""
+    bridged = list(spans)
+    for index in range(1, len(spans) - 1):
+        start, end, state = spans[index]
+        between = spans[index - 1][2] is TimelineState.DOWN and spans[index + 1][2] is TimelineState.DOWN
+        if state is TimelineState.UNMEASURED and between and end - start <= bridge_ms(start):
+            bridged[index] = (start, end, TimelineState.DOWN)
+    return bridged
+
+
+def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -> Iterator[TimelineSpan]:
+    """Applies `corrections`: of those that cover an instant, the last one in the list counts."""
+    edges = sorted({edge for each in corrections for edge in (each.starts_at, each.ends_at)})
+    waiting = sorted(((each.starts_at, -rank) for rank, each in enumerate(corrections)), reverse=True)
+    begun: list[int] = []  # a heap with the one that counts on top: imported history has thousands
+    for start, end, state in spans:
+        instants = [start, *edges[bisect_right(edges, start) : bisect_left(edges, end)], end]
+        for begins, ends in pairwise(instants):
+            while waiting and waiting[-1][0] <= begins:
+                heappush(begun, waiting.pop()[1])
+            while begun and corrections[-begun[0]].ends_at < ends:
+                heappop(begun)
+            yield begins, ends, _TIMELINE_STATE[corrections[-begun[0]].state] if begun else state

@@ -1,0 +1,1 @@
+"""The promises of an SLA page, each in the file named after it."""

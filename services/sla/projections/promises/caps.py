@@ -1,0 +1,90 @@
+"""Caps: the most that is credited for an outage, in a period, in a billing period, or in twelve months.
+
+Each credit belongs to one instant. In that order each gets what remains under the caps of its own terms, so a
+later credit never lowers an earlier one, and the order in which events arrive does not matter.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from datetime import date, timedelta
+from fractions import Fraction
+from typing import Any
+
+from msgspec.structs import replace
+
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_amounts import CreditAmount
+from services.sla.projections.measures.credit_keys import CreditKey, granted_credits
+from services.sla.projections.measures.fees import by_share
+from services.sla.projections.measures.periods import period_of
+from shared import calendar
+from shared.money import Amount, format_amount, round_half_up
+from shared.terms.credit_periods import is_credit_promised
+from shared.terms.model import Cap, FeeBasis
+
+_DAY = timedelta(days=1)
+_OUTAGE_DAYS = 30
+
+
+def apply_caps(
+    view: SubscriptionView, earned: dict[CreditKey, CreditAmount]
+) -> dict[CreditKey, CreditAmount]:
+    """Returns the `earned` credits within their caps, in order. Other credits count as they were granted."""
+    totals = {key: granted.total for key, granted in granted_credits(view)}
+    capped: dict[CreditKey, CreditAmount] = {}
+    instants, sums = list[int](), [0]
+    for key in sorted({*totals, *earned}):
+        if (amount := earned.get(key)) is not None:
+            capped[key] = _within_caps(view, key, amount, instants, sums)
+            totals[key] = capped[key].total
+        # Nobody gets a credit under built-in terms that the vendor never promised.
+        if is_credit_promised(view.terms, key.period, view.subscription.starts_on):
+            instants.append(key.at)
+            sums.append(sums[-1] + totals[key])
+    return capped
+
+
+def _within_caps(
+    view: SubscriptionView, key: CreditKey, amount: CreditAmount, instants: list[int], sums: list[int]
+) -> CreditAmount:
+    """`instants` are those of the credits before this one, and `sums` their running total."""
+    capped = amount
+    for cap in amount.rules.caps:
+        if cap.per == "outage" and key.cause != "outage":
+            continue
+        first, limit, fields = cap_on(view, cap, amount.rules.fee, calendar.local_date(key.at, view.zone))
+        earlier = sums[bisect_left(instants, calendar.day_start(first, view.zone))]
+        used = 0 if cap.per == "outage" else sums[-1] - earlier
+        if (left := max(limit - used, 0)) < capped.total:
+            fields |= {"limit": format_amount(limit), "used": format_amount(used)}
+            calculation = {**amount.calculation, "uncapped": format_amount(amount.total), "cap": fields}
+            capped = replace(amount, total=Amount(left), calculation=calculation)
+    return capped
+
+
+def cap_on(
+    view: SubscriptionView, cap: Cap, basis: FeeBasis, day: date
+) -> tuple[date, Amount, dict[str, Any]]:
+    """The cap for a credit of the local date `day`: the first date of its fee, its amount, and how that is
+    calculated. A percentage is of the fee in [from, until), so many `times`."""
+    subscription, month, times = view.subscription, calendar.month_of(day), Fraction(1)
+    if cap.per == "outage":
+        first, end, rate_day = day - _OUTAGE_DAYS * _DAY, day, day
+        if day <= subscription.starts_on:
+            first, end, times = day, day + _DAY, Fraction(_OUTAGE_DAYS)
+    elif cap.per == "period":
+        first, end = period_of(view, month)
+        rate_day = view.first_day(first)
+    elif cap.per == "term":
+        first, end = calendar.term_of(day, subscription.starts_on, subscription.term_months)
+        rate_day, basis = first, "days"
+    else:
+        months = [calendar.add_months(month, count) for count in range(-11, 1)]
+        first, end, rate_day = months[0], calendar.next_month(month), view.first_day(month)
+        ends_on = subscription.ends_on or end
+        times /= sum(view.first_day(one) < min(calendar.next_month(one), ends_on) for one in months) or 1
+    exact, fields = by_share(view, cap, basis, (first, end), [rate_day])
+    if cap.hours_of_fee is None and times != 1:
+        exact, fields = exact * times, fields | {"times": str(times)}
+    return first, round_half_up(exact), {"per": cap.per, "from": str(first), "until": str(end), **fields}

@@ -1,0 +1,148 @@
+"""Credits for late first responses, by the terms under which each ticket was recorded.
+
+A credit is concluded at the response. Until then the ticket counts as late up to the end of the last month
+that has closed, or of the service window. That holds under terms without an uptime promise, too.
+"""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from typing import Any, cast
+
+from services.sla.projections.measures.availability import SubscriptionView, month_bounds
+from services.sla.projections.measures.credit_amounts import (
+    CreditAmount,
+    credit_amount,
+    credit_conditions,
+    no_credit,
+)
+from services.sla.projections.measures.credit_keys import CreditKey, response_key
+from services.sla.projections.measures.fees import by_share
+from services.sla.projections.measures.subscriptions import LateTicket, SubscriptionHistory
+from services.sla.projections.measures.support_hours import support_hours
+from services.sla.projections.measures.timeline import NEVER
+from services.sla.projections.promises.deadlines import TicketEnding, TicketHistory
+from services.sla.projections.promises.uptime import closes_at
+from shared import calendar
+from shared.events.subscriptions import MAX_PRICE
+from shared.terms.model import LateCredit, SupportTerms
+from shared.terms.versions import TermsVersion
+from shared.time import MINUTE, format_instant
+
+
+def note_lateness(
+    subscription: SubscriptionHistory, name: str, ticket: TicketHistory, ending: TicketEnding
+) -> bool:
+    """Notes in the subscription how late a ticket is. Returns whether that is news."""
+    tickets = subscription.late_tickets or {}
+    waited_until = min(ending.answered_at, ending.withdrawn_at)
+    is_missed = ticket.missed if waited_until == NEVER else waited_until > ticket.due_at
+    if not is_missed and name not in tickets:
+        return False
+    late = LateTicket(
+        ticket.due_at,
+        ticket.terms,
+        ticket.plan,
+        ticket.around_the_clock,
+        is_missed,
+        is_answered=ending.answered_at < NEVER,
+        late_until=min(waited_until, ending.closed_at),
+    )
+    before, tickets[name], subscription.late_tickets = tickets.get(name), late, tickets
+    return late != before
+
+
+def late_credits(view: SubscriptionView, start: int, now: int) -> dict[CreditKey, CreditAmount]:
+    """What the tickets that were due from `start` on have earned by `now` (both in ms)."""
+    earned: dict[CreditKey, CreditAmount] = {}
+    judged_until, tickets = _judged_until(view, now), view.subscription.late_tickets or {}
+    misses: dict[str, date] = {}  # those that count towards the next credit for repeated misses
+    for key in sorted(response_key(name, ticket.due_at) for name, ticket in tickets.items()):
+        ticket = tickets[key.name]
+        version, _, rule = _terms_of(view, ticket)
+        earns = ticket.is_missed
+        fields: dict[str, Any] = {"rule": "late-response", "ticket": key.name, "due_at": key.period}
+        if earns and (after := rule.after) is not None:
+            misses[key.name] = day = calendar.local_date(key.at, view.zone)
+            recent = [name for name, due_on in misses.items() if (day - due_on).days < after.days]
+            if earns := len(recent) >= after.missed:
+                fields["after"], misses = {"missed": after.missed, "days": after.days, "tickets": recent}, {}
+        if key.at < start:
+            continue
+        until = NEVER if ticket.is_answered else judged_until
+        if earns and key.at < until:
+            earned[key] = _late_credit(view, ticket, min(until, ticket.late_until), fields)
+        else:
+            earned[key] = no_credit(version.version)
+    return earned
+
+
+def _late_credit(
+    view: SubscriptionView, ticket: LateTicket, until: int, fields: dict[str, Any]
+) -> CreditAmount:
+    version, support, rule = _terms_of(view, ticket)
+    until, hours = max(until, ticket.due_at), support_hours(support.zone or view.zone, support)
+    late_ms = until - ticket.due_at if ticket.around_the_clock else hours.between(ticket.due_at, until)
+    day = calendar.local_date(ticket.due_at, view.zone)
+    month = calendar.month_of(day)
+    end = calendar.next_month(month)
+    exact, rates = by_share(view, rule, version.terms.credits.fee, (month, end), [day])
+    if rule.every_minutes is not None:
+        times = late_ms // (rule.every_minutes * MINUTE)
+        if exact * times > MAX_PRICE:  # it must not outgrow what an event and the ledger can hold
+            times = max(MAX_PRICE // exact, 1)
+        exact, rates = exact * times, rates | {"every_ms": rule.every_minutes * MINUTE, "times": str(times)}
+    conditions = credit_conditions(version, end - timedelta(days=1))
+    calculation = {
+        **fields,
+        "late_until": format_instant(until),
+        "late_by_ms": late_ms,
+        **rates,
+        **conditions,
+    }
+    return credit_amount(exact, version.version, calculation, version.terms.credits)
+
+
+def _terms_of(view: SubscriptionView, ticket: LateTicket) -> tuple[TermsVersion, SupportTerms, LateCredit]:
+    version = view.terms.numbered(ticket.terms).for_plan(ticket.plan)
+    support = cast(SupportTerms, version.terms.support)
+    return version, support, cast(LateCredit, support.late_credit)  # or the ticket would not be noted
+
+
+def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
+    """The earliest deadline (ms) whose credit can change as the time after `judged_until` is judged, or
+    NEVER."""
+    deadlines = (
+        ticket.due_at
+        for ticket in (view.subscription.late_tickets or {}).values()
+        if ticket.is_missed and not ticket.is_answered
+        if ticket.due_at >= judged_until
+        or (ticket.late_until > judged_until and _terms_of(view, ticket)[2].every_minutes)
+    )
+    return min(deadlines, default=NEVER)
+
+
+def growing_since(view: SubscriptionView) -> int:
+    """The earliest deadline (ms) whose credit can still grow by time alone, or NEVER."""
+    now = view.subscription.evaluated_at
+    return unanswered_since(view, _judged_until(view, now)) if now < view.window_end else NEVER
+
+
+def next_conclusion(view: SubscriptionView) -> int:
+    """The next instant (ms) at which a month closes, whether it has an uptime or not."""
+    earliest, month = NEVER, _first_open_month(view, view.subscription.evaluated_at)
+    while month_bounds(view, month)[1] < earliest:
+        earliest, month = min(earliest, closes_at(view, month)), calendar.next_month(month)
+    return earliest
+
+
+def _judged_until(view: SubscriptionView, now: int) -> int:
+    return view.window_end if now >= view.window_end else month_bounds(view, _first_open_month(view, now))[0]
+
+
+def _first_open_month(view: SubscriptionView, now: int) -> date:
+    """The month after the last one whose time to close has come."""
+    month = calendar.month_of(calendar.local_date(now, view.zone))
+    while closes_at(view, month) > now:
+        month = calendar.add_months(month, -1)
+    return calendar.next_month(month)

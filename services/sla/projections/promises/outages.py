@@ -1,0 +1,146 @@
+"""Outages, how much of each counts, and the credit for each one that is long enough for one of its own.
+
+An outage is a stretch of downtime. Excluded maintenance may interrupt its downtime without ending it.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from services.sla.projections.measures.availability import (
+    DOWN_STATES,
+    EXCLUDED_STATES,
+    Availability,
+    Span,
+    SubscriptionView,
+)
+from services.sla.projections.measures.credit_amounts import (
+    CreditAmount,
+    DownSpan,
+    by_exact_rule,
+    by_started_day,
+    clip,
+    credit_amount,
+    credit_conditions,
+    total_ms,
+)
+from shared import calendar
+from shared.terms.model import Exact
+from shared.terms.rules import counted_length, is_long_outage
+from shared.terms.versions import TermsVersion
+from shared.time import format_instant
+
+
+class Outage(Struct, frozen=True):
+    """Its downtime in ascending order, and whether it has ended."""
+
+    down_spans: list[DownSpan]
+    ended: bool
+
+    @property
+    def start(self) -> int:
+        return self.down_spans[0][0]
+
+
+_INCONCLUSIVE_STATES = (Availability.NO_DATA_SINCE_DOWN, *EXCLUDED_STATES)
+_CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, *DOWN_STATES)
+
+
+def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
+    """Returns every outage in `spans`. These must begin outside of any outage and end after everything known.
+
+    An outage has ended once something other than excluded maintenance was reported after it, or once the
+    service window is over.
+    """
+    outages: list[Outage] = []
+    down_spans: list[DownSpan] = []
+    following = 0  # the index of the first span after the last downtime
+
+    for index, (start, end, state) in enumerate(spans):
+        if state is Availability.DOWN:
+            down_spans.append((start, end))
+            following = index + 1
+        elif down_spans and state is not Availability.EXCLUDED_DOWN:
+            outages.append(Outage(down_spans, window_is_over or _has_ended(spans[following:])))
+            down_spans = []
+    if down_spans:
+        outages.append(Outage(down_spans, window_is_over or _has_ended(spans[following:])))
+    return outages
+
+
+def _has_ended(after: list[Span]) -> bool:
+    """Whether the outage right before `after` has ended."""
+    if after and after[0][2] not in _INCONCLUSIVE_STATES:
+        return True
+    return any(state in _CONCLUSIVE_STATES for _, _, state in after)
+
+
+def down_spans_to_credit(outages: list[Outage], closed_until: int | None) -> list[list[DownSpan]]:
+    """The downtime of each outage that credits are computed from.
+
+    That is all of it once the outage has ended. While it lasts, only closed months count: the downtime up to
+    `closed_until` (ms), the end of the last one.
+    """
+    result = []
+    for outage in outages:
+        if outage.ended:
+            result.append(outage.down_spans)
+        elif closed_until is not None and (closed := clip(outage.down_spans, outage.start, closed_until)):
+            result.append(closed)
+    return result
+
+
+def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list[DownSpan]:
+    """What counts of an outage, by the terms of the day on which it began: nothing of one that is shorter
+    than their minimum, and of another the whole steps from its start. The rest is up time."""
+    uptime = terms_of_outage(view, down_spans[0][0]).terms.uptime
+    if uptime is None or not (uptime.min_outage_minutes or uptime.step_minutes):
+        return down_spans
+    left_ms = counted_length(total_ms(down_spans), uptime)
+    counted = []
+    for start, end in down_spans:
+        if left_ms > 0:
+            counted.append((start, min(end, start + left_ms)))
+        left_ms -= end - start
+    return counted
+
+
+def is_long(view: SubscriptionView, down_spans: list[DownSpan]) -> bool:
+    """Whether an outage is longer than the terms of the day on which it began allow without credit."""
+    rule = terms_of_outage(view, down_spans[0][0]).terms.outage
+    return is_long_outage(total_ms(down_spans), rule)
+
+
+def terms_of_outage(view: SubscriptionView, start: int) -> TermsVersion:
+    """The terms that apply to an outage that began at `start` (ms): those in force on that day."""
+    return view.terms_on(calendar.local_date(start, view.zone))
+
+
+def outage_credit(
+    view: SubscriptionView, down_spans: list[DownSpan], ended_at: int | None = None
+) -> CreditAmount:
+    """The credit that a long outage earns. Where the step has cut it short, the time to claim it runs from
+    when it really `ended_at` (ms)."""
+    version = terms_of_outage(view, down_spans[0][0])
+    rule = version.terms.outage
+    assert rule is not None  # noqa: S101 - or the outage would not be long
+    if isinstance(rule.credit, Exact):
+        exact, rates = by_exact_rule(view, down_spans, rule.credit)
+    else:
+        exact, lines = by_started_day(view, down_spans)
+        rates = {"days": lines}
+    return credit_amount(
+        exact,
+        version.version,
+        {
+            "rule": "exact" if isinstance(rule.credit, Exact) else "started-day",
+            "starts_at": format_instant(down_spans[0][0]),
+            "ends_at": format_instant(down_spans[-1][1]),
+            "down_ms": total_ms(down_spans),
+            "longer_than_ms": rule.longer_than_ms,
+            **rates,
+            # Of an outage that was cut off at a month's end, this is the first date of the next month.
+            **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
+        },
+        version.terms.credits,
+    )

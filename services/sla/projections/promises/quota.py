@@ -1,0 +1,281 @@
+"""The support quota: an hour for each full CHF 1,000 a year, and warnings before it is used up.
+
+What a year's quota is, and how much of it is used, follows from history and terms. Where that differs from
+what was published before, an event says so.
+
+A year has the terms and the plan of its first day. If they have no quota, it is not opened. If it is open
+already, it is restated with zeros: no quota, no work that counts, and no warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date, timedelta
+from functools import lru_cache
+
+from services.sla.projections.measures.subscriptions import QuotaYear, SubscriptionHistory
+from services.sla.projections.promises.deadlines import TicketHistory, WorkEntry
+from shared import calendar
+from shared.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
+from shared.terms.model import QuotaTerms
+from shared.terms.versions import TermsVersions
+
+QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestored
+
+_MONTHS = 12
+_DAY = timedelta(days=1)
+_MAX_HOURS = 10_000_000
+"""More than a thousand years; the minutes still fit every database."""
+
+
+def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions | None = None) -> int | None:
+    """The next instant (ms) at which a quota year begins, or a new price applies in the current one.
+
+    Without `terms`, the built-in ones apply.
+    """
+    next_year = _next_year(subscription, terms or TermsVersions())
+    instants = [] if next_year is None else [calendar.day_start(next_year, zone)]
+    if subscription.quota_years:
+        today, end = (
+            calendar.last_date_begun(subscription.evaluated_at, zone),
+            _end(subscription, max(subscription.quota_years)),
+        )
+        new_prices = [day for day in subscription.prices.days if today < day < end]
+        instants += [calendar.day_start(day, zone) for day in new_prices]
+    return min(instants, default=None)
+
+
+def on_due(
+    subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], terms: TermsVersions, due: int
+) -> list[QuotaEvent]:
+    """Returns what happens at `due` (ms): a year opens, or a higher price applies."""
+    now = subscription.evaluated_at = max(subscription.evaluated_at, due)
+    next_year, today = _next_year(subscription, terms), calendar.last_date_begun(now, terms.zone)
+    if next_year is None or next_year > today:
+        return update_quota(subscription, tickets, terms, calendar.local_date(due, terms.zone), now)
+    quota, version = _quota(subscription, next_year, terms, today)
+    subscription.quota_years[next_year] = year = QuotaYear(quota, version)
+    for name in subscription.worked_tickets.get(next_year, ()):
+        _recount(subscription, next_year, name, tickets[name], terms)
+    ids = _ids(subscription, next_year)
+    opened = QuotaOpened(*ids, quota, year.used_minutes, version, POSITION_PENDING)
+    return [opened, *_warnings(subscription, next_year, terms)]
+
+
+def update_quota(
+    subscription: SubscriptionHistory,
+    tickets: Mapping[str, TicketHistory],
+    terms: TermsVersions,
+    since: date,
+    now: int,
+) -> list[QuotaEvent]:
+    """Returns what differs at `now` (ms) after price, plan, terms or service window changed from `since`."""
+    events: list[QuotaEvent] = []
+    today = calendar.last_date_begun(now, terms.zone)
+    for starts_on, year in sorted(subscription.quota_years.items()):
+        if _end(subscription, starts_on) <= since:
+            continue
+        changes: list[QuotaEvent] = []
+        quota = _quota(subscription, starts_on, terms, today)
+        if quota != (year.quota_minutes, year.terms):
+            year.quota_minutes, year.terms = quota
+            ids = _ids(subscription, starts_on)
+            changes.append(QuotaChanged(*ids, quota[0], year.used_minutes, quota[1], POSITION_PENDING))
+        for name in sorted(subscription.worked_tickets.get(starts_on, ())):
+            changes += _recount(subscription, starts_on, name, tickets[name], terms)
+        if changes or subscription.plans is not None:  # plans may differ in their thresholds alone
+            events += changes + _warnings(subscription, starts_on, terms)
+    return events
+
+
+def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], zone: str) -> None:
+    """Finds the year of all work again after the time zone changed, for `update_quota` to count it there."""
+    for name in [name for names in subscription.worked_tickets.values() for name in names]:
+        for entry in tickets[name].work.values():
+            starts_on = _year_of(subscription, calendar.local_date(entry.at, zone))
+            subscription.worked_tickets.setdefault(starts_on, {})[name] = None
+
+
+def reclassify_ticket(
+    subscription: SubscriptionHistory, name: str, ticket: TicketHistory, terms: TermsVersions
+) -> list[QuotaEvent]:
+    """Returns what changes with the kind of a ticket: all work on it counts now, or none does."""
+    events: list[QuotaEvent] = []
+    years = _minutes_by_year(subscription, ticket, terms)
+    for starts_on in sorted(years.keys() & subscription.quota_years.keys()):
+        if changes := _set_minutes(subscription, starts_on, name, years[starts_on]):
+            events += changes + _warnings(subscription, starts_on, terms)
+    return events
+
+
+def record_work(
+    subscription: SubscriptionHistory,
+    name: str,
+    ticket: TicketHistory,
+    before: WorkEntry | None,
+    after: WorkEntry,
+    terms: TermsVersions,
+) -> list[QuotaEvent]:
+    """Returns what changes when a work entry becomes `after`; `before` is None for a new entry."""
+    starts_on, minutes = count_work(subscription, after, terms)
+    subscription.worked_tickets.setdefault(starts_on, {})[name] = None
+    if ticket.kind != "account":
+        return []
+    if before is None:
+        return _add_minutes(subscription, starts_on, name, minutes, terms)
+    added = {starts_on: minutes}
+    starts_on, minutes = count_work(subscription, before, terms)
+    added[starts_on] = added.get(starts_on, 0) - minutes
+    return [
+        event
+        for year in sorted(added)
+        for event in _add_minutes(subscription, year, name, added[year], terms)
+    ]
+
+
+def count_work(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
+    """The first day of the year in which the work was done, and its minutes: 0 after the service window, and
+    in a year without a quota."""
+    day = calendar.local_date(entry.at, terms.zone)
+    starts_on = _year_of(subscription, day)
+    if _has_ended(subscription, day) or _terms_of(subscription, starts_on, terms) is None:
+        return starts_on, 0
+    return starts_on, entry.minutes
+
+
+def _add_minutes(
+    subscription: SubscriptionHistory, starts_on: date, name: str, minutes: int, terms: TermsVersions
+) -> list[QuotaEvent]:
+    """Counts `minutes` more as used by the ticket, if the year is open."""
+    year = subscription.quota_years.get(starts_on)
+    if year is None or not minutes:
+        return []
+    changes = _set_minutes(subscription, starts_on, name, year.minutes_by_ticket.get(name, 0) + minutes)
+    return changes + _warnings(subscription, starts_on, terms)
+
+
+def _recount(
+    subscription: SubscriptionHistory, starts_on: date, name: str, ticket: TicketHistory, terms: TermsVersions
+) -> list[QuotaEvent]:
+    """Counts all work on a ticket again."""
+    minutes = _minutes_by_year(subscription, ticket, terms).get(starts_on, 0)
+    return _set_minutes(subscription, starts_on, name, minutes)
+
+
+def _minutes_by_year(
+    subscription: SubscriptionHistory, ticket: TicketHistory, terms: TermsVersions
+) -> dict[date, int]:
+    """The minutes that the ticket uses of each year in which work on it was done."""
+    years: dict[date, int] = {}
+    for entry in ticket.work.values():
+        starts_on, minutes = count_work(subscription, entry, terms)
+        years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
+    return years
+
+
+def _set_minutes(
+    subscription: SubscriptionHistory, starts_on: date, name: str, minutes: int
+) -> list[QuotaEvent]:
+    """Counts `minutes` of the year as used by the ticket; returns the event, if that is a change."""
+    year = subscription.quota_years[starts_on]
+    before = year.minutes_by_ticket.get(name, 0)
+    if minutes == before:
+        return []
+    year.minutes_by_ticket[name] = minutes
+    year.used_minutes += minutes - before
+    account, used, quota = subscription.account, year.used_minutes, year.quota_minutes
+    return [QuotaUsed(account, subscription.subscription, starts_on, name, used, quota, POSITION_PENDING)]
+
+
+def _warnings(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> list[QuotaEvent]:
+    """Warns once when a threshold is reached. Falling below it again withdraws the warning and re-arms it."""
+    events: list[QuotaEvent] = []
+    year = subscription.quota_years[starts_on]
+    used, quota = year.used_minutes, year.quota_minutes
+    promised = _terms_of(subscription, starts_on, terms)
+    percents = _thresholds(tuple(year.warned_percents) if promised is None else promised.warn_percent)
+    if year.warned_percents:
+        year.warned_percents = [percent for percent in year.warned_percents if percent in percents]
+    for percent in percents:
+        reached = used > 0 and used * 100 >= percent * quota
+        if reached == (percent in year.warned_percents):
+            continue
+        if reached:
+            year.warned_percents.append(percent)
+        else:
+            year.warned_percents.remove(percent)
+        event = QuotaWarned if reached else QuotaRestored
+        events.append(event(*_ids(subscription, starts_on), percent, used, quota, POSITION_PENDING))
+    return events
+
+
+@lru_cache(maxsize=64)
+def _thresholds(warn_percent: tuple[int, ...]) -> tuple[int, ...]:
+    return tuple(sorted(set(warn_percent)))
+
+
+def _quota(
+    subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions, today: date
+) -> tuple[int, str]:
+    """Returns the year's quota (minutes) and the version of its terms: those in force on its first day.
+
+    The highest price that applied on any day of the year up to today counts.
+    """
+    version, promised = terms.on(starts_on).version, _terms_of(subscription, starts_on, terms)
+    if promised is None or (price_of_hour := promised.price_of_hour(subscription.currency)) is None:
+        return 0, version
+    last = min(_end(subscription, starts_on), today + _DAY)
+    prices = [subscription.prices.on(starts_on)]
+    prices += [
+        price
+        for day, price in zip(subscription.prices.days, subscription.prices.values, strict=True)
+        if starts_on < day < last
+    ]
+    yearly_price = max(prices) * (_MONTHS // subscription.term_months)
+    numerator, denominator = price_of_hour.as_integer_ratio()
+    hours = yearly_price * denominator // (100 * numerator)
+    return min(hours, _MAX_HOURS) * 60, version
+
+
+def _terms_of(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> QuotaTerms | None:
+    """What is promised for the year that begins on `starts_on`."""
+    quota = terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
+    return None if quota and quota.per_hour and subscription.currency not in quota.per_hour else quota
+
+
+def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date | None:
+    """The first day of the first year that has a quota and is not open yet, counted from the original
+    `starts_on`."""
+    number = 0
+    while not _has_ended(subscription, day := calendar.term_start(subscription.starts_on, _MONTHS, number)):
+        if day not in subscription.quota_years:
+            if _terms_of(subscription, day, terms) is not None:
+                return day
+            if day >= _last_change(subscription, terms):
+                break
+        number += 1
+    return None
+
+
+def _last_change(subscription: SubscriptionHistory, terms: TermsVersions) -> date:
+    """The date from which terms and plan stay as they are."""
+    plan_days = subscription.plans.days if subscription.plans else []
+    return max([terms.on(date.max).effective_on, *plan_days])
+
+
+def _year_of(subscription: SubscriptionHistory, day: date) -> date:
+    return calendar.term_of(day, subscription.starts_on, _MONTHS)[0]
+
+
+def _end(subscription: SubscriptionHistory, starts_on: date) -> date:
+    """The first day after the year that begins on `starts_on`."""
+    number = starts_on.year - subscription.starts_on.year
+    return calendar.term_start(subscription.starts_on, _MONTHS, number + 1)
+
+
+def _has_ended(subscription: SubscriptionHistory, day: date) -> bool:
+    return subscription.ends_on is not None and day >= subscription.ends_on
+
+
+def _ids(subscription: SubscriptionHistory, starts_on: date) -> tuple[str, str, date]:
+    return subscription.account, subscription.subscription, starts_on

@@ -1,0 +1,43 @@
+"""The customer's right to terminate after repeated failing periods. Nothing is cancelled."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.periods import months_of_quarter, period_of
+from services.sla.projections.measures.subscriptions import MonthFigures
+from shared import calendar
+from shared.terms.model import Termination
+from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
+
+
+def right_to_terminate(
+    view: SubscriptionView, month: date, figures: MonthFigures
+) -> tuple[Termination, list[date]] | None:
+    """The first rule whose count the period that ends with `month` completes, and the months with which its
+    failing periods end. Earlier periods count as they were closed."""
+    uptime, closed = view.terms_of(month).terms.uptime, view.subscription.months
+    for rule in uptime.termination if uptime else ():
+        if not _fails(view, month, figures, rule):
+            continue
+        failing, first = [month], period_of(view, month)[0]
+        for _ in range(rule.of - 1):
+            first = period_of(view, calendar.add_months(first, -1))[0]
+            months = months_of_quarter(first) if view.quarter_terms(first) else [first]
+            failing += [
+                one for one in months if one in closed and _fails(view, one, closed[one].figures, rule)
+            ]
+        if len(failing) >= rule.missed:
+            return rule, failing[::-1]
+    return None
+
+
+def _fails(view: SubscriptionView, month: date, figures: MonthFigures, rule: Termination) -> bool:
+    judged = figures.quarter or figures
+    if judged.met is None or not view.terms.is_promised(figures.terms):
+        return False
+    if rule.below_percent is None:
+        return not judged.met
+    measured_ms = measured_time(judged, excluded_is_up(view.terms_of(month).terms.uptime))
+    return not reaches_uptime(measured_ms, judged.down_ms, rule.below_percent)

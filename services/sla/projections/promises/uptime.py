@@ -1,0 +1,293 @@
+"""The uptime of a month or a quarter, when a month closes, and the credit for a period below the promised
+percentage."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
+from datetime import date, timedelta
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.projections.measures.availability import (
+    DOWN_STATES,
+    EXCLUDED_STATES,
+    UNMEASURED_STATES,
+    Availability,
+    Span,
+    SubscriptionView,
+    month_bounds,
+)
+from services.sla.projections.measures.credit_amounts import (
+    CreditAmount,
+    DownSpan,
+    by_exact_rule,
+    clip,
+    credit_amount,
+    credit_conditions,
+    downtime_by_date,
+    rate_line,
+    total_ms,
+)
+from services.sla.projections.measures.fees import by_share
+from services.sla.projections.measures.periods import (
+    ends_quarter,
+    has_window,
+    idle_time,
+    period_bounds,
+    period_days,
+    period_of,
+)
+from services.sla.projections.measures.subscriptions import ClosedMonth, MonthFigures, daily_rate
+from shared import calendar
+from shared.events import QuarterFigures
+from shared.terms.model import Exact, PerDay, Tier, Tiers, UptimeTerms
+from shared.terms.rules import (
+    excluded_is_up,
+    left_out_ms,
+    lowest_tier,
+    measured_time,
+    pays_even_if_met,
+    reaches_uptime,
+    started_days,
+)
+from shared.time import HOUR, MINUTE
+
+_NO_TIER = Tier(Decimal(0), percent_of_fee=Decimal(0))
+_DAY = timedelta(days=1)
+_NO_TIME = dict.fromkeys(Availability, 0)
+
+_Figures = tuple[int, int, int, int, str | None, bool | None]
+"""The fields that `MonthFigures` and `QuarterFigures` have in common."""
+
+
+def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms: str) -> MonthFigures:
+    """Returns a month's uptime, computed from `spans`, which cover its period's part of the service window.
+
+    `terms` is the version of the terms that apply. The promise is broken strictly below the target
+    percentage, which is compared in whole numbers. In a quarter that is judged as a whole, no month has a
+    verdict, and the last one has the quarter's figures, too.
+    """
+    uptime = view.terms_of(month).terms.uptime
+    if uptime is None:  # it was closed before its promise was taken away
+        return MonthFigures(0, 0, 0, 0, None, None, terms)
+    month_idle_ms, period_idle_ms = idle_time(view, month, uptime)
+    figures = figures_between(spans, *month_bounds(view, month), uptime, month_idle_ms)
+    if view.quarter_terms(month) is None:
+        return MonthFigures(*figures, terms)
+    is_last = ends_quarter(view, month)
+    quarter = (
+        QuarterFigures(*figures_between(spans, *period_bounds(view, month), uptime, period_idle_ms))
+        if is_last
+        else None
+    )
+    return MonthFigures(*figures[:5], None, terms, quarter)
+
+
+def figures_between(
+    spans: list[Span], start: int, end: int, uptime: UptimeTerms, idle_ms: int = 0
+) -> _Figures:
+    """The window, excluded, unmeasured and down time (ms) in [start, end), its uptime, and the verdict.
+    `idle_ms` out of service are added to a window, as up."""
+    totals = _NO_TIME.copy()
+    for begins, ends, state in spans:
+        if begins < end and ends > start:
+            totals[state] += min(ends, end) - max(begins, start)
+    window_ms = sum(totals.values()) - totals[Availability.NO_TARGET]
+    window_ms += idle_ms if window_ms else 0
+    excluded_ms = sum(map(totals.__getitem__, EXCLUDED_STATES))
+    unmeasured_ms = sum(totals[state] for state in UNMEASURED_STATES)
+    down_ms = totals[Availability.DOWN] + totals[Availability.FAILING]
+    measured_ms = window_ms - unmeasured_ms - left_out_ms(excluded_ms, uptime)
+    percent, met = None, None
+    if measured_ms:
+        up_ms = measured_ms - down_ms
+        percent = format_percent(up_ms, measured_ms)
+        met = reaches_uptime(measured_ms, down_ms, uptime.target_percent)
+    return window_ms, excluded_ms, unmeasured_ms, down_ms, percent, met
+
+
+def format_percent(up_ms: int, measured_ms: int) -> str:
+    """The percentage, rounded down to three decimals: 99.4999 is never shown as 99.5."""
+    thousandths = up_ms * 100_000 // measured_ms
+    return f"{thousandths // 1_000}.{thousandths % 1_000:03d}"
+
+
+class Shortfall(Struct, frozen=True):
+    """The downtime for which a period below the promise earns a credit, whatever the price."""
+
+    counted: list[DownSpan]
+    calculation: dict[str, Any]
+    """The first lines of the credit's calculation."""
+
+
+def uptime_credit(
+    view: SubscriptionView,
+    month: date,
+    figures: MonthFigures,
+    spans: list[Span],
+    long_outages: list[list[DownSpan]],
+    outages: Sequence[list[DownSpan]] = (),
+) -> CreditAmount | None:
+    """The credit for the period that ends with a closed month; None where the promise was kept."""
+    shortfall = month_shortfall(view, month, figures, spans, long_outages, outages)
+    return shortfall_credit(view, month, shortfall) if shortfall else None
+
+
+def month_shortfall(
+    view: SubscriptionView,
+    month: date,
+    figures: MonthFigures,
+    spans: list[Span],
+    long_outages: list[list[DownSpan]],
+    outages: Sequence[list[DownSpan]] = (),
+) -> Shortfall | None:
+    """What the period that ends with a closed month earns a credit for; None where the promise was kept,
+    unless the rule pays even then.
+
+    Downtime of a long outage does not count: it earns a credit of its own. `outages` are all of them, which
+    only the rule per-day needs.
+    """
+    judged, uptime = figures.quarter or figures, view.terms_of(month).terms.uptime
+    if judged.met is None or uptime is None:
+        return None
+    rule = uptime.credit
+    if judged.met and not pays_even_if_met(uptime):
+        return None
+    start, end = period_bounds(view, month)
+    down_spans = clip([(a, b) for a, b, state in spans if state in DOWN_STATES], start, end)
+    in_long_outages = {span for outage in long_outages for span in clip(outage, start, end)}
+    if isinstance(rule, PerDay):
+        long_enough = [each for each in outages if total_ms(each) > rule.longer_than_minutes * MINUTE]
+        down_spans = [span for outage in long_enough for span in clip(outage, start, end)]
+    counted = [span for span in down_spans if span not in in_long_outages]
+    if judged.met and not counted:
+        return None
+    calculation: dict[str, Any] = {
+        "rule": rule.__struct_config__.tag,
+        "measured_ms": measured_time(judged, excluded_is_up(uptime)),
+        "down_ms": judged.down_ms,
+        "in_longer_cuts_ms": total_ms(in_long_outages),
+        "counted_ms": total_ms(counted),
+        "uptime_percent": judged.uptime_percent,
+        "target_percent": str(uptime.target_percent),
+    }
+    return Shortfall(counted, calculation)
+
+
+def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) -> CreditAmount:
+    """The credit for the shortfall of the period that ends with `month`, at the subscription's prices."""
+    version, calculation = view.terms_of(month), shortfall.calculation
+    assert version.terms.uptime is not None  # noqa: S101 - or there would be no shortfall
+    rule, counted_ms = version.terms.uptime.credit, calculation["counted_ms"]
+    first, end_on = period_of(view, month)
+    first_day = view.first_day(first)
+    if isinstance(rule, Exact):
+        exact, rates = by_exact_rule(view, shortfall.counted, rule)
+    elif isinstance(rule, Tiers):
+        exact, rates = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
+    elif isinstance(rule, PerDay):
+        days = [*downtime_by_date(shortfall.counted, view.zone)]
+        exact, rates = by_share(view, rule, version.terms.credits.fee, (first, end_on), days)
+        if rule.hours_of_fee is None:
+            rates |= {"dates": [*map(str, days)], "times": str(len(days))}
+        rates = {"longer_than_ms": rule.longer_than_minutes * MINUTE, **rates}
+    else:
+        count = started_days(counted_ms)
+        exact = daily_rate(view.subscription, first_day, count)
+        rates = {"days": [rate_line(view, first_day)] * count}
+    conditions = credit_conditions(version, end_on - _DAY)
+    return credit_amount(
+        exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits
+    )
+
+
+def _by_tier(
+    view: SubscriptionView, month: date, rule: Tiers, measured_ms: int, down_ms: int
+) -> tuple[Fraction, dict[str, Any]]:
+    """A percentage of the period's fee, or hours of it, by the lowest tier that the uptime reached."""
+    up_ms = measured_ms - down_ms
+    lowest = lowest_tier(rule, measured_ms, down_ms)
+    calculation = {
+        "uptime_without_longer_cuts_percent": format_percent(up_ms, measured_ms),
+        "below_percent": str(lowest.below_percent) if lowest else None,
+    }
+    days, basis = period_days(view, month), view.terms_of(month).terms.credits.fee
+    exact, rates = by_share(view, lowest or _NO_TIER, basis, days, [days[0]])
+    return exact, calculation | rates
+
+
+def next_close(view: SubscriptionView) -> tuple[int, date] | None:
+    """Returns when the next month closes (ms), and which.
+
+    A month in which the subscription has no service window, no target or no uptime promise is never closed.
+    """
+    key = "next close", view.coverage, tuple(view.subscription.months)
+    if (found := view.cache.get(key)) is None:
+        view.cache[key] = found = _find_next_close(view)
+    return found
+
+
+def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
+    earliest: tuple[int, date] | None = None
+    following = calendar.month_of(view.subscription.starts_on)
+    while True:
+        month = _first_open(view.subscription.months, following)
+        start, end = month_bounds(view, month)
+        if start >= view.window_end or (earliest is not None and end > earliest[0]):
+            return earliest
+        following = calendar.next_month(month)
+        if view.terms_of(month).terms.uptime is None:
+            if not _terms_change_after(view, month):
+                return earliest
+        elif has_window(view, month):
+            due = closes_at(view, month)
+            earliest = min(earliest, (due, month)) if earliest else (due, month)
+        elif (day := _next_day_with_targets(view, following)) is not None:
+            following = calendar.month_of(day)
+        else:
+            return earliest
+
+
+def closes_at(view: SubscriptionView, month: date) -> int:
+    """When a month closes (ms): `close_after_hours` of its terms after its end."""
+    uptime = view.terms_of(month).terms.uptime
+    return month_bounds(view, month)[1] + (0 if uptime is None else uptime.close_after_hours) * HOUR
+
+
+def _terms_change_after(view: SubscriptionView, month: date) -> bool:
+    """Whether the subscription gets other terms, or another plan, after the first day of the month."""
+    plans = view.subscription.plans
+    return len(view.terms.since(month)) > 1 or (plans is not None and plans.days[-1] > month)
+
+
+def _first_open(months: dict[date, ClosedMonth], month: date) -> date:
+    """The first month from `month` on that is not closed.
+
+    A binary search: a subscription that began fifty years ago closes six hundred months one after another.
+    """
+    closed = list(months)
+    later = closed[bisect_left(closed, month) :]
+    gap = bisect_right(range(len(later)), _number(month), key=lambda count: _number(later[count]) - count)
+    return calendar.add_months(month, gap)
+
+
+def _number(month: date) -> int:
+    return month.year * 12 + month.month
+
+
+def _next_day_with_targets(view: SubscriptionView, first: date) -> date | None:
+    """The first date from `first` on at which the subscription gets targets again."""
+    changes = view.subscription.targets
+    return next(
+        (day for day, names in zip(changes.days, changes.values, strict=True) if names and day >= first), None
+    )
+
+
+def closed_until(view: SubscriptionView) -> int | None:
+    """The end of the last closed month (ms)."""
+    months = view.subscription.months
+    return month_bounds(view, next(reversed(months)))[1] if months else None

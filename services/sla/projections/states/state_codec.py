@@ -1,0 +1,115 @@
+"""The saved form of the uptime projection: each different state once, and for each target which one it has.
+
+It is plain msgpack: the quorum policies, each `TargetState` field by field with its policy by number, then
+the targets. Sets of voters are integers, or bytes for a target with more than 64 voters, because msgpack has
+no larger integers. A change of a saved struct, even of the order of its fields, needs another
+`STATE_VERSION`.
+"""
+
+from __future__ import annotations
+
+import sys
+from array import array
+from collections.abc import Callable
+from typing import Any, Final
+
+import msgspec
+from msgspec import Raw, Struct
+from msgspec.structs import replace
+
+from services.sla.projections.states.quorum import QuorumPolicy, quorum_policy
+from services.sla.projections.states.target_state import Numbers, TargetState
+
+STATE_VERSION: Final = 2
+
+
+class _SavedStates(Struct, array_like=True):
+    policies: list[tuple[int, int, int, tuple[str, ...], tuple[str, ...]]]
+    states: Raw
+    targets: list[str]
+    state_of: list[int]
+    """The index in `states` for each of `targets`."""
+    changed_at: list[int]
+    """Since when (ms) each of `targets` has its state; 0 if none was published."""
+
+
+_decoder = msgspec.msgpack.Decoder(_SavedStates)
+
+
+def encode_states(states: dict[str, TargetState], changed_at: dict[str, int]) -> bytes:
+    """Encodes the state of each target, and since when (ms) it has the one that was published last.
+
+    Afterwards, targets in `states` with equal states share one again. They differed for a time, for example
+    because one of them was down.
+    """
+    policies: dict[QuorumPolicy, int] = {}
+
+    def encode(value: Any) -> Any:
+        if isinstance(value, QuorumPolicy):
+            return policies.setdefault(value, len(policies))
+        if isinstance(value, array):
+            return value.tolist()
+        raise NotImplementedError(f"{type(value).__name__} is not part of a target's state")
+
+    encoder = msgspec.msgpack.Encoder(enc_hook=encode)
+    targets = sorted(states)
+    in_order = [states[target] for target in targets]
+    distinct: dict[bytes, TargetState] = {}
+    same_as = {
+        state: distinct.setdefault(encoder.encode(_convert_sets(state, _bits_to_bytes)), state)
+        for state in dict.fromkeys(in_order)
+    }
+    if len(distinct) < len(same_as):
+        for target, state in states.items():
+            states[target] = same_as[state]
+    numbers = {state: number for number, state in enumerate(distinct.values())}
+    saved = _SavedStates(
+        [policy.parameters() for policy in policies],
+        Raw(msgspec.msgpack.encode([Raw(data) for data in distinct])),
+        targets,
+        [numbers[same_as[state]] for state in in_order],
+        [changed_at.get(target, 0) for target in targets],
+    )
+    return msgspec.msgpack.encode(saved)
+
+
+def decode_states(data: bytes) -> tuple[dict[str, TargetState], dict[str, int]]:
+    """Decodes what `encode_states` was given. Raises msgspec.DecodeError."""
+    saved = _decoder.decode(data)
+    policies = [quorum_policy(*parameters) for parameters in saved.policies]
+
+    def decode(kind: type, value: Any) -> Any:
+        return policies[value] if kind is QuorumPolicy else Numbers("q", value)
+
+    decoded = msgspec.msgpack.decode(saved.states, type=list[TargetState], dec_hook=decode)
+    states = [_convert_sets(state, _bits_from_bytes) for state in decoded]
+    targets = [sys.intern(target) for target in saved.targets]
+    return (
+        {target: states[number] for target, number in zip(targets, saved.state_of, strict=True)},
+        {target: at for target, at in zip(targets, saved.changed_at, strict=True) if at},
+    )
+
+
+def _convert_sets(state: TargetState, convert: Callable[[Any], Any]) -> TargetState:
+    """Returns the state with each of its sets of voters and checks converted, if they may be large."""
+    if state.policy.size <= 64:
+        return state
+    undecided = [
+        replace(votes, up=convert(votes.up), down=convert(votes.down), unknown=convert(votes.unknown))
+        for votes in state.undecided or ()
+    ]
+    return replace(
+        state,
+        down_checks=convert(state.down_checks),
+        given_up=convert(state.given_up),
+        awaited=convert(state.awaited),
+        undecided=undecided or None,
+    )
+
+
+def _bits_to_bytes(bits: int) -> bytes:
+    return bits.to_bytes(-(-bits.bit_length() // 8), "little")
+
+
+def _bits_from_bytes(data: bytes) -> int:
+    return int.from_bytes(data, "little")

@@ -1,0 +1,372 @@
+"""The state of one target in the uptime projection, and what a location's reports do to it.
+
+This module decides when a slot has waited long enough for its votes; `quorum` counts them, and
+`state_confirmation` concludes whether the target's state has changed.
+
+Slots are decided in order, each one as soon as no more votes can be expected:
+
+- Each voter has reported this slot or a later one: agents report each check in the order of slots.
+- A voter that has been silent for too long is given up, so that a dead location delays one slot and none
+  after it. When all voters were silent (the broker or the network was gone), none is given up for some time
+  after the first record: every location can deliver the results that it has stored meanwhile.
+- The slot itself has waited for too long: a location that came back and delivers hours of old results does
+  not delay those of today.
+
+A repeated result changes nothing, not even the time.
+"""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_left
+from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from services.sla.projections.states.quorum import (
+    Bits,
+    QuorumPolicy,
+    SlotVotes,
+    Vote,
+    collect_evidence,
+    judge_slot,
+    renumber,
+    renumber_bits,
+)
+from services.sla.projections.states.state_confirmation import (
+    BEGINNING_OF_TIME,
+    Effects,
+    TargetStatus,
+    apply_slot,
+)
+from shared.events import Evidence, ProbeOutcome, State
+from shared.time import MINUTE
+
+if TYPE_CHECKING:
+    Numbers = array[int]
+else:
+    Numbers = array
+
+Report: TypeAlias = tuple[str, ProbeOutcome, str | None]
+"""What one location reports of a target in one slot: the check, its outcome and the error."""
+
+MIN_PATIENCE: Final = MINUTE
+"""A voter is given up after three intervals of silence, but never sooner than this (ms)."""
+
+MAX_LAG: Final = 15 * MINUTE
+"""A slot waits this long (ms), or for the patience if longer, for a voter that still reports older slots.
+After a silence of all voters, each has as much time to come back as the silence lasted, at most this."""
+
+MAX_UNDECIDED: Final = 10_000
+"""Undecided slots of a target; beyond it the oldest is decided with the votes that it has."""
+
+_GRACE_UNTIL, _TIMER = -2, -1
+"""Indexes of these instants in `TargetState.times`."""
+
+_NOBODY: Final[Mapping[str, int]] = {}
+"""The voters on a check that is not required."""
+
+
+class TargetState(Struct, array_like=True, gc=False, eq=False):
+    """Everything the projection knows about a target but its name. `state_codec` saves it.
+
+    It is shared by all targets that have seen the same, so it is never changed: functions that take a `draft`
+    change a copy that nobody has yet. It is compared by identity.
+
+    Sets of voters and checks are integers with one bit each, and instants are in one array.
+    """
+
+    policy: QuorumPolicy
+    status: TargetStatus
+    down_checks: Bits
+    """The checks that were down in the last slot with votes on them."""
+    given_up: Bits
+    """The voters for which no slot waits."""
+    awaited: Bits
+    """The other voters, as far as they have not reached the oldest undecided slot."""
+    times: Numbers
+    """ms: the latest slot reported by each voter, when its last record was recorded, and the two below."""
+    undecided: list[SlotVotes] | None
+    """The undecided slots, the oldest first."""
+
+    @property
+    def last_report_at(self) -> int:
+        """When the last record with results of any location was recorded (ms)."""
+        return max(self.times[self.policy.size : _GRACE_UNTIL])
+
+    @property
+    def grace_until(self) -> int:
+        """Until then no voter is given up, and no slot is decided because it has waited for too long."""
+        return self.times[_GRACE_UNTIL]
+
+    @property
+    def timer(self) -> int:
+        """After this instant a slot may be decided by time alone."""
+        return self.times[_TIMER]
+
+
+class Step(Struct):
+    """What a record does to a target: its state afterwards, and what is to be published about it."""
+
+    state: TargetState
+    effects: Effects
+
+
+def apply_reports(before: TargetState, location: str, slot: int, reports: Iterable[Report], now: int) -> Step:
+    """Returns what the reports of one location in one slot (ms), recorded at `now` (ms), do to a target."""
+    effects = Effects()
+    return Step(state_after(before, location, slot, tuple(reports), now, effects), effects)
+
+
+def state_after(
+    before: TargetState, location: str, slot: int, reports: Sequence[Report], now: int, effects: Effects
+) -> TargetState:
+    """Returns the state of `apply_reports`, and adds its effects to `effects`."""
+    if (draft := _add_at_once(before, location, slot, reports, now)) is not None:
+        if not draft.awaited:
+            _decide_slots(draft, now, effects)
+        return draft
+    state = before
+    for check, outcome, error in reports:
+        voter = state.policy.voters.get(check, _NOBODY).get(location)
+        if voter is not None and not _is_repeated(state, voter, slot):
+            if state is before:
+                state = _draft_of(before)
+            _apply_vote(state, slot, (voter, outcome, error), now, effects)
+    return state
+
+
+def _add_at_once(
+    before: TargetState, location: str, slot: int, reports: Sequence[Report], now: int
+) -> TargetState | None:
+    """Returns a draft with the votes, if `_apply_vote` would do no more than add each of them; else None.
+
+    That is so for nearly all records: no time is up, each vote is the latest of a voter that is not given up,
+    and no slot can be decided before the last one.
+    """
+    policy, times, undecided, given_up = before.policy, before.times, before.undecided, before.given_up
+    if now > times[_TIMER] or slot <= before.status.last_decided_slot:
+        return None
+    if undecided is None:
+        undecided, index, awaited = [SlotVotes(slot, now)], 0, policy.all_voters & ~given_up
+    elif len(undecided) < MAX_UNDECIDED:
+        undecided, awaited = undecided.copy(), before.awaited
+        index = 0 if undecided[0].slot == slot else _find_or_add(undecided, slot, now)
+    else:
+        return None
+    times, votes, voted, up = times[:], undecided[index], 0, 0
+    for check, outcome, error in reports:
+        voter = policy.voters.get(check, _NOBODY).get(location)
+        if voter is None:
+            continue
+        if slot <= times[voter] or awaited & voted == awaited:
+            return None
+        times[voter], times[policy.size + voter] = slot, now
+        bit = 1 << voter
+        voted |= bit
+        if outcome == "up":
+            up |= bit
+        else:
+            votes = votes.with_votes([(voter, outcome, error)])
+    if not voted or voted & given_up:
+        return None
+    undecided[index] = SlotVotes(
+        slot, votes.first_arrival, votes.up | up, votes.down, votes.unknown, votes.errors
+    )
+    return TargetState(
+        policy, before.status, before.down_checks, given_up, awaited & ~voted, times, undecided
+    )
+
+
+def _draft_of(state: TargetState) -> TargetState:
+    """Returns a copy that can be changed."""
+    undecided = state.undecided
+    return replace(state, times=state.times[:], undecided=None if undecided is None else undecided[:])
+
+
+def _apply_vote(draft: TargetState, slot: int, vote: Vote, now: int, effects: Effects) -> None:
+    """Adds a vote that is not repeated, and decides the slots that wait no longer."""
+    times, voter = draft.times, vote[0]
+    bit = 1 << voter
+    if now > times[_TIMER]:
+        _expire_voters(draft, voter, now, effects)
+    if slot > times[voter]:
+        times[voter] = slot
+    times[draft.policy.size + voter] = now
+    if draft.given_up & bit:
+        draft.given_up &= ~bit
+        _update_awaited(draft)
+    if slot <= draft.status.last_decided_slot:
+        return
+
+    if draft.undecided is None:
+        draft.undecided = []
+        draft.awaited = draft.policy.all_voters & ~draft.given_up
+    # Even if this slot is the oldest now, `awaited` stays right: who reached a later slot has passed it.
+    undecided = draft.undecided
+    index = _find_or_add(undecided, slot, now)
+    undecided[index] = undecided[index].with_votes([vote])
+    draft.awaited &= ~bit
+    if not draft.awaited or len(undecided) > MAX_UNDECIDED:
+        _decide_slots(draft, now, effects)
+
+
+def _find_or_add(undecided: list[SlotVotes], slot: int, now: int) -> int:
+    """Returns the index of a slot, which begins to wait `now` if it is new."""
+    index = bisect_left(undecided, slot, key=_slot_of)
+    if index == len(undecided) or undecided[index].slot != slot:
+        undecided.insert(index, SlotVotes(slot, now))
+    return index
+
+
+_slot_of = attrgetter("slot")
+
+
+def _is_repeated(state: TargetState, voter: int, slot: int) -> bool:
+    """Whether a result behind its voter's latest slot is repeated, or too late to matter."""
+    if slot > state.times[voter]:
+        return False
+    if slot <= state.status.last_decided_slot:
+        return True
+    undecided = state.undecided or ()
+    index = bisect_left(undecided, slot, key=_slot_of)
+    if index == len(undecided) or undecided[index].slot != slot:
+        return False
+    return undecided[index].has_vote(voter)
+
+
+def _update_awaited(draft: TargetState) -> None:
+    if draft.undecided is not None:
+        oldest = draft.undecided[0].slot
+        reached = draft.times[: draft.policy.size]
+        behind = sum(1 << voter for voter, slot in enumerate(reached) if slot < oldest)
+        draft.awaited = behind & ~draft.given_up
+
+
+def _patience(interval: int) -> int:
+    """How long a voter may be silent before it is given up (ms)."""
+    return max(MIN_PATIENCE, 3 * interval)
+
+
+def _expire_voters(draft: TargetState, voter: int, now: int, effects: Effects) -> None:
+    """Gives up voters that were silent for too long, and decides the slots that wait no longer."""
+    patience, size, times = _patience(draft.policy.interval), draft.policy.size, draft.times
+    last_heard = draft.last_report_at
+    silence = now - last_heard
+    if silence > patience:
+        # After a longer silence agents may take longer to come back, and nobody waits for the result.
+        known_silence = silence if last_heard > BEGINNING_OF_TIME else 0
+        times[_GRACE_UNTIL] = now + max(patience, min(known_silence, MAX_LAG))
+    elif now > times[_GRACE_UNTIL]:
+        times[_GRACE_UNTIL] = BEGINNING_OF_TIME  # it no longer makes the target differ from others
+    times[size + voter] = now
+
+    silent = 0
+    timer = now + max(patience, MAX_LAG)
+    for number, heard in enumerate(times[size:_GRACE_UNTIL]):
+        until = max(heard + patience, draft.grace_until)
+        if now <= until:
+            timer = min(timer, until)
+        else:
+            silent |= 1 << number
+    times[_TIMER] = timer
+    if silent != draft.given_up:
+        draft.given_up = silent
+        _update_awaited(draft)
+    _decide_slots(draft, now, effects)
+
+
+def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
+    """Decides undecided slots from the oldest on, until one has to wait for more votes."""
+    policy = draft.policy
+    while (undecided := draft.undecided) is not None:
+        votes = undecided[0]
+        if draft.awaited and len(undecided) <= MAX_UNDECIDED:
+            wait = max(MAX_LAG, _patience(policy.interval))
+            end = max(votes.first_arrival + wait, draft.grace_until)
+            if now <= end:
+                draft.times[_TIMER] = min(draft.timer, end)
+                break
+        if len(undecided) > 1:
+            del undecided[0]
+        else:
+            draft.undecided, draft.awaited = None, 0
+        slot_state: State = "up"
+        evidence: tuple[Evidence, ...] = ()
+        # All are up, or so few are not that they are outvoted on any check: a lost packet, mostly.
+        if 2 * (policy.size - votes.up.bit_count()) < len(policy.locations):
+            draft.down_checks = 0
+        else:
+            checks, locations = policy.checks, policy.locations
+            slot_state, draft.down_checks = judge_slot(votes, len(checks), len(locations), draft.down_checks)
+            evidence = collect_evidence(votes, slot_state, checks, locations)
+        draft.status = replace(draft.status)
+        apply_slot(
+            draft.status,
+            votes.slot,
+            slot_state,
+            evidence,
+            policy.interval,
+            policy.confirm_down,
+            policy.confirm_up,
+            effects,
+        )
+        _update_awaited(draft)
+
+
+@lru_cache(maxsize=4_096)
+def initial_state(policy: QuorumPolicy) -> TargetState:
+    """Returns the state of a target that was declared for the first time."""
+    return TargetState(
+        policy=policy,
+        status=TargetStatus(policy.interval),
+        down_checks=0,
+        given_up=policy.all_voters,
+        awaited=0,
+        times=Numbers("q", [BEGINNING_OF_TIME]) * (2 * policy.size + 2),
+        undecided=None,
+    )
+
+
+def change_policy(before: TargetState, policy: QuorumPolicy, recorded_at: int) -> Step:
+    """Judges the target by a new declaration from now on, undecided slots included.
+
+    The confirmed state and the run continue, and voters that remain keep their votes. A slot that was only
+    reported by voters that are gone is absent.
+    """
+    old, effects = before.policy, Effects()
+    if policy.parameters() == old.parameters():
+        return Step(before, effects)
+    checks = {
+        number: policy.checks.index(check)
+        for number, check in enumerate(old.checks)
+        if check in policy.voters
+    }
+    voters = {
+        number: policy.voters[check][location]
+        for check, by_location in old.voters.items()
+        for location, number in by_location.items()
+        if location in policy.voters.get(check, ())
+    }
+    times = Numbers("q", [BEGINNING_OF_TIME]) * (2 * policy.size + 2)
+    for earlier, later in voters.items():
+        times[later] = before.times[earlier]
+        times[policy.size + later] = before.times[old.size + earlier]
+    times[_GRACE_UNTIL] = recorded_at + _patience(policy.interval)
+    renumbered = [renumber(votes, voters) for votes in before.undecided or ()]
+    draft = TargetState(
+        policy=policy,
+        status=before.status,
+        down_checks=renumber_bits(before.down_checks, checks),
+        given_up=0,
+        awaited=0,
+        times=times,
+        undecided=[votes for votes in renumbered if votes.up | votes.down | votes.unknown] or None,
+    )
+    _update_awaited(draft)
+    _decide_slots(draft, recorded_at, effects)
+    return Step(draft, effects)

@@ -1,0 +1,123 @@
+"""The uptime projection: probe results in, changes of a target's state out.
+
+What a target's events are follows from its own records and the times at which they were recorded, nothing
+else. `target_state` has the rules for one target, and `shared_steps` applies them to many at once.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from typing import Final
+
+from services.sla.projections.states.quorum import declared_policy
+from services.sla.projections.states.shared_steps import Cause, apply_shared
+from services.sla.projections.states.state_confirmation import Effects
+from services.sla.projections.states.target_state import (
+    MAX_LAG,
+    MAX_UNDECIDED,
+    MIN_PATIENCE,
+    Numbers,
+    Report,
+    Step,
+    TargetState,
+    apply_reports,
+    change_policy,
+    initial_state,
+    state_after,
+)
+from shared.events import (
+    CheckOutcome,
+    ProbeEvent,
+    ProbeResult,
+    ProbeResults,
+    TargetDeclared,
+    TargetsObserved,
+    TargetStateChanged,
+)
+from shared.time import MINUTE, Instant
+
+__all__ = [
+    "MAX_CLOCK_AHEAD",
+    "MAX_LAG",
+    "MAX_UNDECIDED",
+    "MIN_PATIENCE",
+    "Numbers",
+    "Report",
+    "Step",
+    "TargetState",
+    "UptimeEvent",
+    "apply_probe_event",
+    "apply_reports",
+    "apply_results",
+    "events_of",
+]
+
+UptimeEvent = TargetStateChanged | TargetsObserved
+
+MAX_CLOCK_AHEAD: Final = 10 * MINUTE
+"""A result is ignored if its slot is further in the future than this (ms): the agent's clock is wrong."""
+
+
+def apply_probe_event(
+    states: dict[str, TargetState], event: ProbeEvent, recorded_at: int
+) -> Sequence[UptimeEvent]:
+    """Applies a record to the states of its targets in `states`, and returns the events that it causes.
+
+    `recorded_at` is when the record was appended (ms). Results of an unknown target, check or location are
+    ignored, and so are slots more than ten minutes in the future.
+
+    Changes of state come first, in the order of the record's targets. Then one event for each full hour has
+    the targets that are observed up to it now.
+    """
+    now = recorded_at + 0  # a plain integer, not an Instant: it is faster, and saved as it is
+    if isinstance(event, TargetDeclared):
+        name, policy = sys.intern(event.target), declared_policy(event)
+        before = states.get(name)
+        step = (
+            Step(initial_state(policy), Effects()) if before is None else change_policy(before, policy, now)
+        )
+        states[name] = step.state
+        return events_of([Cause(event, 0, step.effects)])
+    results = event.results if isinstance(event, ProbeResults) else (event,)
+    causes, _ = apply_results(states, event.location, event.slot + 0, results, now)
+    return events_of(causes) if causes else ()
+
+
+def apply_results(
+    states: dict[str, TargetState],
+    location: str,
+    slot: int,
+    results: Sequence[CheckOutcome | ProbeResult],
+    now: int,
+) -> tuple[Sequence[Cause], Sequence[str]]:
+    """Applies results of one location in one slot (ms) that were recorded at `now` (ms), as if one by one.
+
+    Returns those that have effects, in order, and the targets that are not declared.
+    """
+    if slot > now + MAX_CLOCK_AHEAD:
+        return (), [result.target for result in results if result.target not in states]
+    if len(results) > 1:
+        return apply_shared(states, location, slot, results, now)
+    for result in results:  # there is nothing to share
+        if (before := states.get(result.target)) is None:
+            return (), (result.target,)
+        reports, effects = ((result.check, result.outcome, result.error),), Effects()
+        states[result.target] = state_after(before, location, slot, reports, now, effects)
+        if effects.changes or effects.hours:
+            return [Cause(result, 0, effects)], ()
+    return (), ()
+
+
+def events_of(causes: Sequence[Cause]) -> Sequence[UptimeEvent]:
+    """Returns the events of one record, as `apply_probe_event` orders them."""
+    changes = [
+        TargetStateChanged(cause.first.target, change.at, change.state, change.confirmed_at, change.because)
+        for cause in causes
+        for change in cause.effects.changes
+    ]
+    observed: dict[int, list[str]] = {}
+    for cause in causes:
+        for hour in cause.effects.hours:
+            observed.setdefault(hour, []).append(cause.first.target)
+    return [*changes, *(TargetsObserved(tuple(observed[hour]), Instant(hour)) for hour in sorted(observed))]

@@ -1,0 +1,216 @@
+"""Instances that share the partitions of a consumer group, and keep apart from those with other rules.
+
+When an instance joins or leaves, no more partitions move than have to. The version of the rules is part of
+the name of the protocol by which members agree on their partitions. Kafka refuses a member that has no
+protocol in common with the others, so two versions never own partitions of one topic at the same time
+(docs/adr/0013). A named instance keeps its partitions while it restarts: whoever joins under a name replaces
+the member that had it before.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterable, Mapping
+from itertools import islice
+from typing import Any, NamedTuple
+
+import msgspec
+import structlog
+from aiokafka import AIOKafkaConsumer
+from aiokafka.cluster import ClusterMetadata
+from aiokafka.coordinator.assignors.abstract import AbstractPartitionAssignor
+from aiokafka.coordinator.protocol import ConsumerProtocolMemberAssignment, ConsumerProtocolMemberMetadata
+from aiokafka.errors import InconsistentGroupProtocolError
+from faststream.kafka import KafkaBroker
+from kafka import KafkaAdminClient
+
+from services.sla.projections import rules_version
+from services.sla.runtime import metrics
+from shared.errors import OperatorError
+from shared.kafka.security import blocking_arguments
+from shared.settings import KafkaSettings
+
+log = structlog.get_logger()
+
+RETRY_S = 1.0
+_ASK_AGAIN_S = 0.1
+_UUID_LENGTH = 36
+
+
+class NameTaken(OperatorError):
+    """Another instance joined under this one's name."""
+
+
+class OwnedPartitions(NamedTuple):
+    """What a member says about itself when it joins: the partitions that it was assigned last. Of two members
+    that name the same partition, the one with the higher `round` had it later."""
+
+    round: int = 0
+    partitions: tuple[int, ...] = ()
+
+
+_owned_partitions = msgspec.msgpack.Decoder(OwnedPartitions)
+
+
+class KeepPartitions(AbstractPartitionAssignor):  # type: ignore[misc]
+    """Shares the partitions of one topic evenly, and leaves each member as many of its own as possible.
+
+    The client's sticky assignor mistakes partitions that a member had long ago for its current ones (aiokafka
+    issue 1176). Each consumer needs a subclass of its own, because the client keeps assignors as classes.
+    """
+
+    owned = OwnedPartitions()
+
+    @classmethod
+    def metadata(cls, topics: Iterable[str]) -> ConsumerProtocolMemberMetadata:
+        """What this consumer tells the member that shares the partitions."""
+        return ConsumerProtocolMemberMetadata(0, list(topics), msgspec.msgpack.encode(cls.owned))
+
+    @classmethod
+    def assign(
+        cls, cluster: ClusterMetadata, members: Mapping[str, ConsumerProtocolMemberMetadata]
+    ) -> dict[str, ConsumerProtocolMemberAssignment]:
+        """The partitions of each member, by its id."""
+        (topic,) = {topic for member in members.values() for topic in member.subscription}
+        owned = {name: _owned_partitions.decode(member.user_data) for name, member in members.items()}
+        shares = share_partitions(cluster.partitions_for_topic(topic) or (), owned)
+        next_round = msgspec.msgpack.encode(1 + max(each.round for each in owned.values()))
+        return {
+            name: ConsumerProtocolMemberAssignment(0, [(topic, partitions)], next_round)
+            for name, partitions in shares.items()
+        }
+
+    @classmethod
+    def on_assignment(cls, assignment: ConsumerProtocolMemberAssignment) -> None:
+        """Remembers what this consumer was assigned."""
+        partitions = tuple(each.partition for each in assignment.partitions())
+        cls.owned = OwnedPartitions(msgspec.msgpack.decode(assignment.user_data), partitions)
+
+
+def share_partitions(
+    partitions: Collection[int], owned: Mapping[str, OwnedPartitions]
+) -> dict[str, list[int]]:
+    """Shares `partitions` among members who had `owned` until now: the shares differ by one at most, and no
+    more partitions move than that takes."""
+    by_round = sorted(owned.items(), key=lambda member: member[1].round)
+    owner = {partition: name for name, each in by_round for partition in each.partitions}
+    kept = {name: [each for each in sorted(partitions) if owner.get(each) == name] for name in owned}
+    smallest, larger_shares = divmod(len(partitions), len(owned))
+    most_first = sorted(owned, key=lambda name: (-len(kept[name]), name))
+    sizes = {name: smallest + (number < larger_shares) for number, name in enumerate(most_first)}
+    shares = {name: kept[name][:size] for name, size in sizes.items()}
+    free = iter(sorted(set(partitions).difference(*shares.values())))
+    for name, share in shares.items():
+        share.extend(islice(free, sizes[name] - len(share)))
+    return shares
+
+
+def member_arguments(instance: str, heartbeat_s: float = 0.5) -> dict[str, Any]:
+    """The arguments of a subscriber that make it a member; `instance` is its name, or "" for none."""
+    assignor = type(
+        "KeepPartitionsByRules", (KeepPartitions,), {"name": f"keep-rules-{rules_version.RULES_VERSION}"}
+    )
+    return {
+        "partition_assignment_strategy": (assignor,),
+        "group_instance_id": instance or None,
+        "heartbeat_interval_ms": int(heartbeat_s * 1_000),
+    }
+
+
+class RulesAwareBroker(KafkaBroker):
+    """A broker whose subscribers wait until no instance with other rules is a member of their group.
+
+    They join at the same time, and one that waits does not disturb the members.
+    """
+
+    _waiting = False
+
+    async def start(self) -> None:
+        """Starts as KafkaBroker does, which starts its subscribers one after another."""
+        await self.connect()
+        await asyncio.gather(*(self._join(subscriber) for subscriber in self.subscribers))
+        metrics.WAITING_FOR_OTHER_RULES.set(0)
+        for publisher in self.publishers:
+            await publisher.start()
+        self.running = True
+
+    async def _join(self, subscriber: Any) -> None:
+        while True:
+            try:
+                await subscriber.start()
+                return
+            except InconsistentGroupProtocolError:
+                await subscriber.stop()
+                self._report_waiting()
+                await asyncio.sleep(RETRY_S)
+
+    def _report_waiting(self) -> None:
+        if self._waiting:
+            return
+        self._waiting = True
+        metrics.WAITING_FOR_OTHER_RULES.set(1)
+        log.warning(
+            "rules.waiting",
+            rules=rules_version.RULES_VERSION,
+            what="instances with other rules own the partitions; this one takes over when the last of them "
+            "is stopped",
+        )
+
+
+class Membership(NamedTuple):
+    """The id by which the group knows a consumer, "" for none, and the group's generation: it changes each
+    time that partitions are shared anew."""
+
+    member: str
+    generation: int
+
+    def follows(self, previous: Membership) -> bool:
+        """Whether the consumer was a member all the time since `previous`, and nobody else owned its
+        partitions."""
+        return self.member == previous.member and self.generation == previous.generation + 1
+
+
+def membership(consumer: AIOKafkaConsumer) -> Membership:
+    """The membership of a consumer, as far as it knows."""
+    coordinator: Any = consumer._coordinator
+    return Membership(str(coordinator.member_id), coordinator.generation)
+
+
+async def is_member(consumer: AIOKafkaConsumer) -> bool:
+    """Asks the group whether it still counts on this consumer. Waits for the broker if that is away."""
+    coordinator: Any = consumer._coordinator
+    member = membership(consumer).member
+    while member and member == membership(consumer).member:
+        await coordinator.ensure_coordinator_known()
+        if await coordinator._do_heartbeat():
+            return True
+        await asyncio.sleep(_ASK_AGAIN_S)
+    return False
+
+
+async def check_instance_name(
+    settings: KafkaSettings, group: str, instance: str, consumer: AIOKafkaConsumer, member: str
+) -> None:
+    """Raises NameTaken if another instance has joined under the name `instance`.
+
+    `member` is the id by which the group knew this one.
+    """
+    if not instance or membership(consumer).member:
+        return
+    # The broker makes a member's id of its name and a new UUID.
+    length = len(instance) + 1 + _UUID_LENGTH
+    for other in await asyncio.to_thread(_member_ids, settings, group):
+        if other.startswith(f"{instance}-") and len(other) == length and other != member:
+            raise NameTaken(
+                f"Another instance joined {group} under the name {instance}, so this one stops and leaves it "
+                "the partitions. Give each instance a GARANT_SLA_INSTANCE of its own."
+            )
+
+
+def _member_ids(settings: KafkaSettings, group: str) -> list[str]:
+    admin = KafkaAdminClient(**blocking_arguments(settings))
+    try:
+        groups = admin.describe_consumer_groups([group])
+        return [member.member_id for each in groups for member in each.members]
+    finally:
+        admin.close()

@@ -1,0 +1,94 @@
+"""How a record of an input topic becomes a record of the journal."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from services.sla.projections import rules_version
+from services.sla.runtime import tracing
+from shared.events import ClockAdvanced, Source
+from shared.events.codec import encode, encode_entry, type_of
+from shared.kafka.cloudevents import ORIGIN, Origin, author_of, event_headers, origin_of
+from shared.kafka.ordered_producer import OutgoingRecord
+from shared.kafka.publish import MAX_EVENT_BYTES
+from shared.kafka.topic_reader import KafkaRecord
+from shared.topics import JOURNAL, TOPICS, Topic
+from shared.tracing import spans
+from shared.tracing.context import Cause, add_trace_header, cause_of, new_trace
+
+SOURCE = "/garant/sla/journal"
+RULES = "rules"
+"""The header that says under which version of the rules an entry was recorded, or an event emitted."""
+CLOCK_ADVANCED = encode(ClockAdvanced())
+_TOPIC_BY_TYPE = {record.__name__: topic for topic in TOPICS for record in topic.records}
+
+
+class NewEntry(Struct, frozen=True):
+    """An encoded event for the journal, with the record that it comes from, if any."""
+
+    data: bytes
+    type_name: str
+    source: Source | None = None
+    origin: Origin | None = None
+    cause: Cause | None = None
+    appended_at: int = 0
+    author: str | None = None
+
+
+def encode_record(
+    event: NewEntry, partition: int, recorded_at: int, published: list[tracing.PublishedSpan]
+) -> OutgoingRecord:
+    """The journal entry of an event in a partition, at `recorded_at` (ms). Adds its span to `published`."""
+    data = encode_entry(recorded_at, event.data, event.source)
+    source = event.source
+    # `ce_id` names the record that the entry comes from; `origin` stays as its producer has set it.
+    source_record = (
+        None if source is None else Origin(source.topic, source.partition, source.offset, source.repair)
+    )
+    headers = event_headers(
+        data,
+        type_name=event.type_name,
+        source=SOURCE,
+        time_ms=recorded_at,
+        origin=source_record,
+        author=event.author,
+    )
+    headers[RULES] = str(rules_version.RULES_VERSION)
+    if event.origin is not None:
+        headers[ORIGIN] = str(event.origin)
+    cause = event.cause or Cause(new_trace(f"{JOURNAL.name}/{partition}", data), has_span=False)
+    trace = add_trace_header(headers, cause.trace, partition)
+    if spans.tracing_enabled():
+        since = event.appended_at or recorded_at
+        name = f"entry {event.type_name}"
+        published.append(tracing.PublishedSpan(name, JOURNAL, trace, cause.parent, since))
+    return OutgoingRecord(data, headers)
+
+
+def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]:
+    """The event of a record, and why it cannot be in the journal, if so.
+
+    The journal then has a ClockAdvanced with the record's position, so that it is not read again.
+    """
+    data = record.value or b""
+    type_name = type_of(data)
+    problem = find_problem(data, type_name, topic)
+    try:
+        origin = origin_of(record.headers)
+    except ValueError:
+        origin, problem = None, "its origin header cannot be read"
+    if problem is not None:
+        data, type_name = CLOCK_ADVANCED, ClockAdvanced.__name__
+    source = Source(topic.name, record.partition, record.offset)
+    cause, author = cause_of(record, topic.name), author_of(record.headers)
+    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, author), problem
+
+
+def find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:
+    """Why a record cannot be in the journal; None if it can, even if only to be rejected there."""
+    if type_name is None:
+        return "not a JSON object"
+    if len(data) > MAX_EVENT_BYTES:
+        return f"longer than {MAX_EVENT_BYTES} bytes"
+    belongs = _TOPIC_BY_TYPE.get(type_name, topic)
+    return None if belongs is topic else f"{type_name} belongs on {belongs.name}"

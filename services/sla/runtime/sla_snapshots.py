@@ -1,0 +1,42 @@
+"""The snapshots of the SLA projection. Without one, the journal is read from its beginning."""
+
+from __future__ import annotations
+
+import asyncio
+
+from msgspec import Struct
+
+from services.sla.projections.engine.history import STATE_VERSION, History
+from services.sla.projections.measures.subscriptions import share_strings
+from services.sla.runtime.state_store import StateStore
+from shared.events.codec import state_decoder
+from shared.settings import KafkaSettings
+from shared.topics import SLA_STATE
+
+
+class Snapshot(Struct):
+    """The state of one journal partition.
+
+    `origins` has the highest origin (offset, step) in the journal by topic and stream, by which the journal
+    writer recognises repeated events.
+    """
+
+    history: History
+    origins: dict[str, tuple[int, int]] = {}
+
+
+_decoder = state_decoder(Snapshot)
+
+
+def decode_snapshot(data: bytes) -> Snapshot:
+    """Decodes an encoded snapshot. Raises msgspec.DecodeError, ValueError and KeyError."""
+    snapshot = _decoder.decode(data)
+    snapshot.history.subscriptions = share_strings(snapshot.history.subscriptions)
+    return snapshot
+
+
+def restore_history(settings: KafkaSettings, partition: int) -> History:
+    """Returns the history of a journal partition up to the last usable snapshot, or an empty one."""
+    store = StateStore(settings, SLA_STATE, STATE_VERSION, partition)
+    snapshot = asyncio.run(store.restore(decode_snapshot))
+    return History(partition=partition) if snapshot is None else snapshot.history

@@ -1,0 +1,83 @@
+"""Publishes the uptime projection's events in order, while the worker goes on with the next records."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+
+from faststream.kafka import KafkaBroker
+
+from services.sla.projections.states.uptime_projection import UptimeEvent
+from services.sla.runtime import metrics, tracing
+from shared.events import ProbeEvent
+from shared.events.codec import encode
+from shared.kafka.cloudevents import Origin
+from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.kafka.topic_reader import KafkaRecord
+from shared.runtime.failpoints import failpoint
+from shared.topics import PROBE_RESULTS
+from shared.tracing.context import cause_of
+
+SOURCE = "/garant/sla/uptime"
+_MAX_WAITING = 1_000
+"""With so many events waiting for the broker, the worker waits, too."""
+
+
+class UptimePublisher:
+    """Appends events to `topic`, each time after `check_membership` has returned.
+
+    After a failure nothing more is appended, and every call raises it: a later event must not overtake a lost
+    one, and no state may be saved that has caused it.
+    """
+
+    def __init__(
+        self, broker: KafkaBroker, topic: str, check_membership: Callable[[], Awaitable[None]]
+    ) -> None:
+        self._broker = broker
+        self._topic = topic
+        self._check_membership = check_membership
+        self._waiting: dict[int, list[OutgoingRecord]] = {}
+        self._spans: list[tracing.PublishedSpan] = []
+        self._appending: asyncio.Task[None] | None = None
+
+    async def publish(self, record: KafkaRecord, cause: ProbeEvent, events: Sequence[UptimeEvent]) -> None:
+        """Begins to publish the `events` that `cause`, the content of `record`, has led to."""
+        self.raise_failure()
+        trace = tracing.record_probe_results(record, cause, cause_of(record, PROBE_RESULTS.name))
+        # Both topics have the same number of partitions and share the targets alike, so the order stays.
+        waiting = self._waiting.setdefault(record.partition, [])
+        for step, event in enumerate(events):
+            origin = Origin(PROBE_RESULTS.name, record.partition, record.offset, step)
+            waiting.append(
+                tracing.outgoing_event(
+                    event, encode(event), SOURCE, trace, origin, record.timestamp, self._spans
+                )
+            )
+            metrics.CHANGES.labels(type(event).__name__).inc()
+        if self._appending is None or self._appending.done():
+            self._appending = asyncio.create_task(self._append_waiting())
+        if sum(map(len, self._waiting.values())) >= _MAX_WAITING:
+            await self.flush()
+
+    async def flush(self) -> None:
+        """Returns once all events are acknowledged."""
+        if self._appending is not None:
+            await asyncio.shield(self._appending)
+
+    def raise_failure(self) -> None:
+        """Raises what has kept events from being published, if anything has."""
+        if self._appending is not None and self._appending.done():
+            self._appending.result()
+
+    def forget_failure(self) -> None:
+        """Drops the events that could not be published. The states that caused them must be dropped, too."""
+        self._waiting, self._spans, self._appending = {}, [], None
+
+    async def _append_waiting(self) -> None:
+        while self._waiting:
+            await self._check_membership()
+            outgoing, spans = self._waiting, self._spans
+            self._waiting, self._spans = {}, []
+            await append_to_partitions(self._broker, self._topic, outgoing)
+            failpoint("sla.uptime.published")
+            tracing.record_published(spans)

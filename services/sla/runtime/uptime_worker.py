@@ -1,0 +1,197 @@
+"""Runs the uptime projection: probe.results in, uptime.changes out.
+
+Events are acknowledged before the state is saved, and the state is saved before offsets are committed. After
+a crash the records since the last save are applied again, which publishes the same events once more.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from bisect import bisect_right
+from collections import deque
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+import structlog
+from faststream.kafka import KafkaBroker
+from msgspec import Struct
+
+from services.sla.projections.states.probe_records import apply_probe_records
+from services.sla.projections.states.state_codec import STATE_VERSION, decode_states, encode_states
+from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
+from services.sla.runtime import metrics
+from services.sla.runtime.fetching.record_runs import MAX_BYTES, RecordRun, RunReader
+from services.sla.runtime.partition_ownership import MembershipLost, PartitionOwnership
+from services.sla.runtime.state_store import StateStore
+from services.sla.runtime.uptime_publisher import UptimePublisher
+from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.ordered_producer import partition_of
+from shared.kafka.topic_reader import KafkaRecord
+from shared.runtime.failpoints import failpoint
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
+
+log = structlog.get_logger()
+
+_AGENTS = b"/garant/probe/"
+"""The source of our own agents' records. They know the partitions, and send too many results to check."""
+MAX_RECORDS = 2_000
+"""A batch takes no further records once it has so many, or MAX_BYTES; heartbeats and health checks are
+answered in between. With fewer, the framework's cost of a batch shows."""
+
+
+class UptimePartition(Struct):
+    """The uptime projection of one partition of probe.results."""
+
+    states: dict[str, TargetState] = {}
+    changed_at: dict[str, int] = {}
+    """Since when (ms) a target has the state that was published last."""
+    position: int = -1
+    """Offset of the last record applied, or of what transactions have left behind it."""
+
+    def pass_holes(self, offset: int) -> None:
+        """Notes that there is no record to apply up to `offset`."""
+        self.position = max(self.position, offset)
+
+    def note_changes(self, events: Iterable[UptimeEvent]) -> None:
+        """Notes since when targets have their state, from the events that a record has caused."""
+        for event in events:
+            if isinstance(event, TargetStateChanged):
+                self.changed_at[event.target] = max(int(event.at), self.changed_at.get(event.target, 0))
+
+
+class UptimeWorker:
+    """The partitions of probe.results that this instance owns."""
+
+    def __init__(
+        self,
+        broker: KafkaBroker,
+        settings: KafkaSettings,
+        save_every_s: float,
+        instance: str = "",
+        max_records: int = MAX_RECORDS,
+    ) -> None:
+        self._broker = broker
+        self._settings = settings
+        self._stray: set[str] = set()
+        self.ownership = PartitionOwnership[UptimePartition](
+            self,
+            "uptime",
+            broker,
+            settings,
+            PROBE_RESULTS,
+            partial(StateStore, settings, UPTIME_STATE, STATE_VERSION),
+            save_every_s,
+            instance,
+            UptimePartition.pass_holes,
+            max_records=max_records,
+            reader_type=RunReader,
+            title="uptime projection",
+        )
+        self.partitions = self.ownership.partitions
+        self._publisher = UptimePublisher(
+            broker, settings.topic(UPTIME_CHANGES), self.ownership.check_membership
+        )
+
+    async def apply(self, waiting: deque[Any]) -> bool:
+        """Applies some of the waiting records or runs of records, and begins to publish their events. Returns
+        whether more wait."""
+        failpoint("sla.uptime.read")
+        self._publisher.raise_failure()
+        applied, size = [], 0
+        while waiting and size < MAX_BYTES:
+            run = _take_run(waiting)
+            applied.append(run)
+            size += run.size
+            if (partition := self.partitions.get(run.partition)) is not None:
+                await self._apply_run(run, partition)
+        failpoint("sla.uptime.applied")
+        self.ownership.note_applied(applied)
+        await asyncio.sleep(0)  # while fetched records wait, nothing else would let other tasks run
+        return bool(waiting)
+
+    async def _apply_run(self, run: RecordRun, partition: UptimePartition) -> None:
+        if run.offsets[-1] <= partition.position:
+            return
+        if known := bisect_right(run.offsets, partition.position):
+            run = run.part(slice(known, None))
+        partition.position = run.offsets[-1]
+        applied = apply_probe_records(partition.states, run.values, run.timestamps)
+        metrics.RESULTS.inc(applied.results)
+        problems = [*applied.refused]
+        for index, event, targets in applied.undeclared:
+            if problem := self._find_stray_results(run, index, event, targets):
+                problems.append((index, problem))
+        for index, problem in sorted(problems):
+            await self._report(run.record(index), problem)
+        for index, event, events in applied.caused:
+            partition.note_changes(events)
+            await self._publisher.publish(run.record(index), event, events)
+
+    async def _report(self, record: KafkaRecord, reason: str) -> None:
+        await send_to_dead_letters(self._broker, self._settings, record, PROBE_RESULTS.name, reason, "sla")
+        metrics.DEAD_LETTERS.labels(PROBE_RESULTS.name).inc()
+
+    def _find_stray_results(self, run: RecordRun, index: int, event: ProbeEvent, targets: set[str]) -> str:
+        """Says so if results of `targets`, which are not declared, cannot count because their producer has
+        chosen another partition than the target's. Each target is reported once, or every slot would be."""
+        if isinstance(event, ProbeResults):
+            source = dict(run.record(index).headers).get("ce_source") or b""
+            if source.startswith(_AGENTS):
+                return ""
+        count = self._settings.partitions(PROBE_RESULTS)
+        stray = {one for one in targets - self._stray if partition_of(one.encode(), count) != run.partition}
+        self._stray |= stray
+        if not stray:
+            return ""
+        return (
+            f"results of {min(stray)} do not count in partition {run.partition}, where it is not "
+            "declared; publish them where its TargetDeclared is (librdkafka: partitioner=murmur2_random)"
+        )
+
+    async def restore(self, number: int, store: StateStore) -> UptimePartition:
+        """Returns a partition as it was saved last, or an empty one if nothing usable is saved.
+
+        All probe results are then read again. If the first of them are no longer on the topic, the service
+        stops.
+        """
+        partition = UptimePartition()
+        if (saved := await store.restore(decode_states)) is not None:
+            partition = UptimePartition(*saved, store.position)
+        failpoint("sla.uptime.restored")
+        log.info(
+            "uptime.restored", partition=number, targets=len(partition.states), position=partition.position
+        )
+        return partition
+
+    async def save(self, partition: UptimePartition, store: StateStore) -> None:
+        """Saves the states of a partition, which must not change meanwhile."""
+        await self._publisher.flush()
+        data = encode_states(partition.states, partition.changed_at)
+        pieces = await store.write_compressed(self._broker, data)
+        failpoint("sla.uptime.pieces-saved")
+        await store.write_manifest(self._broker, pieces, partition.position)
+
+    async def work_between_batches(self) -> None:
+        """Raises what has kept events from being published."""
+        self._publisher.raise_failure()
+
+    async def suspend(self) -> None:
+        """Returns once all events are acknowledged."""
+        try:
+            await self._publisher.flush()
+        except MembershipLost:  # all partitions are given up, and restored if they come back
+            self._publisher.forget_failure()
+            raise
+
+
+def _take_run(waiting: deque[Any]) -> RecordRun:
+    """Takes the next run; a part of it if it would keep the event loop for too long."""
+    first = waiting.popleft()
+    run = first if isinstance(first, RecordRun) else RecordRun.of(first)
+    while run.size > 2 * MAX_BYTES and (half := len(run.values) // 2):
+        waiting.appendleft(run.part(slice(half, None)))
+        run = run.part(slice(half))
+    return run
