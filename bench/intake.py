@@ -17,9 +17,9 @@ from typing import Any
 from sqlalchemy import func, select
 
 from bench.row import Row
-from services.support.email.mailbox import FetchedEmail, MailboxState, receive_emails
+from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
 from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.message_store import read_position
+from services.support.inbox.store import read_position
 from services.support.tables import messages, outbox, tickets
 from shared.database import read_transaction, wall_clock
 from shared.runtime import logs

@@ -22,7 +22,7 @@ from bench.throughput import Line
 from cli.local.child_process import stop_process
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import read_run
-from services.support.email.parse_email import parse_email
+from services.support.email.reading.parse_email import parse_email
 from tests.console.console import OWN
 from tests.console.crawler import signed_in_client
 from tests.garant_up import GARANT, STAFF, Garant, empty_environment, running

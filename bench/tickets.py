@@ -24,7 +24,7 @@ from sqlalchemy import Engine, Table, insert, text
 
 from bench.row import Row
 from cli.local import demo
-from services.support.email.compose_email import Email, compose_email
+from services.support.email.writing.compose_email import Email, compose_email
 from services.support.tables import (
     addresses,
     contacts,

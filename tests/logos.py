@@ -6,7 +6,7 @@ from typing import Any
 
 from PIL import Image, ImageDraw
 
-from services.support.profile.logo import encode_logo
+from services.support.installation.profile.logo import encode_logo
 from shared.contracts.support.profile import Brand
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import Literal
 
 from services.billing.restore import database as billing
-from services.support import restore_database as support
+from services.support.tickets import restore_database as support
 from shared.settings import HomeSettings, KafkaSettings
 
 Service = Literal["billing", "support"]

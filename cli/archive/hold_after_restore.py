@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from services.billing.restore.hold import hold_invoicing
-from services.support.restore_database import pause_sign_in
+from services.support.tickets.restore_database import pause_sign_in
 from shared.settings import HomeSettings
 
 

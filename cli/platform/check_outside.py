@@ -68,7 +68,7 @@ def _systems_of(
             from services.support.help_desks.registry import HELP_DESKS
 
             if inputs.has_mail_login:
-                from services.support.email import diagnose_mail
+                from services.support.inbox import diagnose_mail
 
                 yield "mail", partial(diagnose_mail.diagnose, settings)
             url = "" if inputs.mistakes else inputs.database_url or ""

@@ -10,29 +10,29 @@ from fastapi import FastAPI
 from sqlalchemy import Engine
 
 from services.support import metrics
-from services.support.backlog.api import backlog_routes
-from services.support.backups.api import backup_routes
 from services.support.contacts.api import contact_routes
 from services.support.contacts.import_contacts import contact_import_routes
-from services.support.email.api import outbox_routes
+from services.support.email.sending.api import outbox_routes
 from services.support.help_desks.api import help_desk_routes
-from services.support.help_desks.zammad.webhook import BODY_BYTES, PATH, webhook_routes
+from services.support.help_desks.zammad.api import BODY_BYTES, PATH, webhook_routes
 from services.support.inbox.api import message_routes, quarantine_routes
+from services.support.inbox.backlog.api import backlog_routes
+from services.support.installation.backups.api import backup_routes
+from services.support.installation.profile.api import profile_routes
+from services.support.installation.rejections.api import rejection_routes
+from services.support.installation.setup.api import setup_routes
+from services.support.installation.sign_in.api import sign_in_routes
+from services.support.installation.staff.api import staff_access_routes
 from services.support.notifications.api import notification_routes
 from services.support.notifications.statement_api import statement_routes
-from services.support.profile.api import profile_routes
-from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
-from services.support.setup.api import setup_routes
-from services.support.sign_in.api import sign_in_routes
-from services.support.sign_in.staff_api import staff_access_routes
 from services.support.staff import staff_routes
 from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
+from services.support.tickets.api.portal import portal_ticket_routes
+from services.support.tickets.api.reply_templates import reply_template_routes
 from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
-from services.support.tickets.portal_api import portal_ticket_routes
-from services.support.tickets.reply_templates import reply_template_routes
 from shared.activity.api import log_activity
 from shared.clock import Clock
 from shared.contracts.support.profile import MAX_LOGO_BYTES

@@ -20,23 +20,23 @@ from sqlalchemy import Engine
 from services.support import metrics
 from services.support.api import build_api
 from services.support.consumer import TOPICS, read_positions, subscribe, wait_for_subscriptions
-from services.support.email.delivery import deliver_emails
-from services.support.email.mailbox import MailboxState
-from services.support.email.packed_emails import pack_emails
-from services.support.email.placeholder_sender import replace_placeholder_sender
+from services.support.email.imap.mailbox import MailboxState
+from services.support.email.sending.delivery import deliver_emails
+from services.support.email.sending.packed_emails import pack_emails
+from services.support.email.sending.placeholder_sender import replace_placeholder_sender
 from services.support.gauges import update_gauges, update_poll_gauge
 from services.support.help_desks.polling import poll_help_desks
 from services.support.help_desks.registry import desks_in_use
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
+from services.support.installation.rejections.consumer import follow_rejections
 from services.support.notifications.certificate_alerts import alert_of_certificates
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
-from services.support.rejections.consumer import follow_rejections
-from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
+from services.support.tickets.restore_database import restore_at_start
 from services.support.tickets.without_support import watch_new_tickets
 from shared.database import (
     Clock,

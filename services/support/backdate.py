@@ -10,7 +10,7 @@ from typing import Literal
 
 from sqlalchemy import Engine
 
-from services.support.email.mailbox import FetchedEmail
+from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE

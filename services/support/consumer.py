@@ -21,13 +21,13 @@ from msgspec import Struct
 from sqlalchemy import Connection, Engine
 
 from services.support import metrics
-from services.support.early_cancellations import store_missing_starts
 from services.support.notifications.pending_notifications import (
     NotifyingEvent,
     ensure_notifications_start,
     handle_event,
 )
 from services.support.settings import SupportSettings
+from services.support.subscriptions.early_cancellations import store_missing_starts
 from services.support.tables import activity, positions
 from services.support.tickets.apply_events import (
     DeadlineEvent,
@@ -47,15 +47,7 @@ from shared.runtime.failpoints import failpoint
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.time import Instant, parse_instant, plausible_instant
-from shared.topics import (
-    DEADLINES,
-    NOTICES,
-    QUOTA,
-    SUBSCRIPTION_EVENTS,
-    TERMS_EVENTS,
-    TICKET_EVENTS,
-    Topic,
-)
+from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, Topic
 from shared.tracing import spans
 from shared.tracing.context import Cause, cause_of
 

@@ -9,11 +9,12 @@ from prometheus_client import Gauge
 from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
 from services.support import metrics
-from services.support.email.sending_limits import BULK, NO_LIMITS, SendingLimits
+from services.support.email.reading.severity import SEVERITIES
+from services.support.email.sending.sending_limits import BULK, NO_LIMITS, SendingLimits
 from services.support.help_desks.polling import list_polls
-from services.support.inbox.severity import SEVERITIES
 from services.support.notifications.pending_notifications import PENDING
 from services.support.settings import SupportSettings
+from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import (
     EVENT_OUTBOX,
     messages,
@@ -22,7 +23,6 @@ from services.support.tables import (
     rejections,
     tickets,
 )
-from services.support.tickets.remaining_quota import list_remaining_quotas
 from shared.contracts.support.outbox import DeliveryState
 from shared.contracts.support.rejections import RejectionKind
 from shared.database import read_transaction

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from pydantic import AfterValidator, BeforeValidator, Field, SecretStr, field_validator, model_validator
 from pydantic_settings import NoDecode, SettingsConfigDict
 
-from services.support.email.delivery import DeliveryOptions
-from services.support.email.imap_folder import Mailbox, Tls
-from services.support.email.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
-from services.support.email.oauth_grant import access_tokens, login_kind
-from services.support.email.sending_limits import SendingLimits
-from services.support.email.smtp_session import SmtpRelay
+from services.support.email.imap.imap_folder import Mailbox, Tls
+from services.support.email.sending.delivery import DeliveryOptions
+from services.support.email.sending.sending_limits import SendingLimits
+from services.support.email.sending.smtp_session import SmtpRelay
+from services.support.mail_servers.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
+from services.support.mail_servers.oauth_grant import access_tokens, login_kind
 from shared.alerts.kinds import parse_kinds
 from shared.contracts.support.setup import Login
 from shared.events import Severity

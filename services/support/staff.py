@@ -7,7 +7,7 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Response
 from sqlalchemy import Engine, delete
 
-from services.support.sign_in.staff_access import find_staff
+from services.support.installation.staff.staff_access import find_staff
 from services.support.tables import staff, staff_links, staff_sessions
 from shared.contracts.support.fields import StaffId
 from shared.contracts.support.requests.staff import StaffDetails

@@ -22,11 +22,11 @@ from services.status.subscribers.webhook_delivery import CallResult, QueuedCall,
 from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import add_webhook, queue_calls, queue_test
 from services.status.tables import webhook_calls, webhooks
-from services.support.contacts.erase_contact import erase_contact
+from services.support.installation.profile.store import update_profile
 from services.support.notifications.staff_alerts import queue_alert
-from services.support.profile.store import update_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff, tickets
+from services.support.tickets.people.erase_contact import erase_contact
 from shared import events
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert

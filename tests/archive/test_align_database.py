@@ -17,11 +17,11 @@ from services.billing.invoices.issue import issue_through
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
-from services.support.backups.review import read_review
-from services.support.restore_database import restore_at_start
+from services.support.installation.backups.review import read_review
 from services.support.tables import EVENT_OUTBOX as TICKET_OUTBOX
 from services.support.tables import SUPPORT_DATABASE
 from services.support.tickets.requester import Requester
+from services.support.tickets.restore_database import restore_at_start
 from services.support.tickets.ticket_events import NewTicket, get_ticket, open_ticket
 from services.support.tickets.ticket_events import record_event as record_ticket_event
 from shared.database import DatabaseConfig, read_transaction, wall_clock, write_transaction

@@ -12,7 +12,7 @@ from cli.archive.storage import ArchiveDamaged, Storage
 from cli.backup import databases, dumps, home_files
 from services.probe.config import load
 from services.probe.request_headers import SecretUnavailable
-from services.support.sign_in.secret_values import PURPOSE
+from services.support.email.sending.link_secrets import PURPOSE
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from shared.runtime.settings_file import read_settings_file
 from tests.databases import migrated_database

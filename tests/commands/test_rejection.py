@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from services.support.api import build_api
-from services.support.rejections.rejection import describe_rejection
-from services.support.rejections.rejection_store import store_rejections
+from services.support.installation.rejections.rejection import describe_rejection
+from services.support.installation.rejections.store import store_rejections
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
 from shared.events import Source

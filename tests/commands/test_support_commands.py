@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, event
 
 from services.support.api import build_api
-from services.support.email.compose_email import AttachedFile
-from services.support.email.outbox import queue_email
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.compose_email import AttachedFile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support

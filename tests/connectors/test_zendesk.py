@@ -22,8 +22,7 @@ from shared.time import DAY, MINUTE
 from tests.connectors.zendesk_account import LOGIN, ZendeskAccount
 from tests.connectors.zendesk_openapi import load_checker
 from tests.support.conftest import api_clock, clock, database, engine, http, url
-from tests.support.helper import add_subscription
-from tests.support.zendesk_tickets import (
+from tests.support.help_desks.zendesk_tickets import (
     AGENT,
     CUSTOMER,
     Ticket,
@@ -32,6 +31,7 @@ from tests.support.zendesk_tickets import (
     hand_over,
     message,
 )
+from tests.support.helper import add_subscription
 from tests.waiting import eventually
 
 __all__ = ["api_clock", "clock", "database", "engine", "http", "url"]

@@ -6,7 +6,7 @@ from datetime import datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
-from tests.support.zendesk_tickets import TIME_FIELD, USERS
+from tests.support.help_desks.zendesk_tickets import TIME_FIELD, USERS
 
 LOGIN = {
     "grant_type": "client_credentials",

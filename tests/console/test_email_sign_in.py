@@ -16,10 +16,11 @@ from cli.platform.check_settings import ServiceInputs
 from services.console.access.email_sign_in import while_unchanged
 from services.console.access.roles import roles_of
 from services.console.settings import ConsoleSettings, SignInMissing
-from services.support.backups.review import start_review
-from services.support.email.parse_email import parse_email
-from services.support.sign_in import links, staff_access
-from services.support.sign_in.secret_values import LINK_SECRET
+from services.support.email.reading.parse_email import parse_email
+from services.support.email.sending.link_secrets import LINK_SECRET
+from services.support.installation.backups.review import start_review
+from services.support.installation.sign_in import links
+from services.support.installation.staff import staff_access
 from services.support.tables import outgoing_emails
 from shared.contracts.client import SUPPORT
 from shared.contracts.support.requests.staff import StaffLinkRequest, StaffLinkUse
@@ -32,7 +33,7 @@ from tests.console.conftest import find_accessibility_problems
 from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.console.portal import new_portal, read_link
 from tests.support.helper import TOKEN, empty_tables, serve_api, support_database, support_settings
-from tests.support.test_sign_in import do
+from tests.support.installation.test_sign_in import do
 
 PUBLIC, EVE, MAX = "https://console.acme.example", "eve@acme.example", "max@acme.example"
 SETTINGS = support_settings(console_url=PUBLIC, portal_url="https://my.acme.example")

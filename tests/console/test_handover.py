@@ -5,7 +5,7 @@ import re
 import pytest
 
 from services.support.api import build_api
-from services.support.email.parse_email import parse_email
+from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.contracts.client import SUPPORT
 from tests.commands.helper import TOKEN, garant, serve_api

@@ -4,11 +4,11 @@ import os
 
 import pytest
 
-from services.support.contacts.erase_contact import erase_contact
 from services.support.inbox.portal_tickets import can_open_tickets
 from services.support.settings import SupportSettings
 from services.support.tables import activity, messages, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
+from services.support.tickets.people.erase_contact import erase_contact
 from shared.contracts.client import SUPPORT, send_request
 from shared.contracts.support.profile import GET_PROFILE
 from shared.database import write_transaction

@@ -9,11 +9,11 @@ import pytest
 from sqlalchemy import select
 
 from cli.local.ports import free_port
-from services.support.backups.review import read_review, start_review
 from services.support.contacts.contacts import remove_contact
-from services.support.restore_database import pause_sign_in
-from services.support.sign_in.links import find_due_contact
+from services.support.installation.backups.review import read_review, start_review
+from services.support.installation.sign_in.links import find_due_contact
 from services.support.tables import outgoing_emails
+from services.support.tickets.restore_database import pause_sign_in
 from shared.database import read_transaction, wall_clock, write_transaction
 from tests.commands.helper import serve_api as serve_app
 from tests.console.conftest import find_accessibility_problems
@@ -27,7 +27,7 @@ from tests.support.helper import (
     support_database,
     support_settings,
 )
-from tests.support.test_sign_in import do
+from tests.support.installation.test_sign_in import do
 
 PUBLIC = "https://my.acme.example"
 

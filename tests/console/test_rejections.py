@@ -10,8 +10,8 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from services.support.api import build_api
-from services.support.rejections.rejection import describe_rejection
-from services.support.rejections.rejection_store import store_rejections
+from services.support.installation.rejections.rejection import describe_rejection
+from services.support.installation.rejections.store import store_rejections
 from services.support.settings import SupportSettings
 from shared.contracts.client import SUPPORT
 from shared.database import wall_clock

@@ -16,7 +16,7 @@ from tests.console.console import new_console, sign_in
 from tests.console.portal_services import portal_services
 from tests.console.test_invoices import others_away
 from tests.support.helper import ANNA, email
-from tests.support.test_notifications import at
+from tests.support.notifications.test_notifications import at
 
 
 @pytest.mark.slow

@@ -53,7 +53,7 @@ from tests.mail.relay import Relay
 from tests.mail.servers import MailServer
 from tests.ordered_producer import ordered_producer
 from tests.support.helper import ANNA, OUR_SERVER, add_customers
-from tests.support.test_status_notifications import notification
+from tests.support.notifications.test_status_notifications import notification
 from tests.waiting import WITHIN_S, eventually
 
 TOKEN = secrets.token_urlsafe()

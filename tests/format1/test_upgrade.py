@@ -17,7 +17,7 @@ from kafka.admin import NewTopic
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.old_backup import OldBackup
 from cli.main import app
-from services.support.email.packed_emails import read_emails
+from services.support.email.sending.packed_emails import read_emails
 from services.support.tables import SUPPORT_DATABASE
 from shared.contracts.client import BILLING, SUPPORT
 from shared.database import DatabaseUnusable, migrate, open_engine, read_transaction

@@ -8,17 +8,17 @@ import pytest
 from sqlalchemy import select
 from structlog.testing import capture_logs
 
-from services.support.email.delivery import deliver_emails
-from services.support.email.diagnose_mail import diagnose
-from services.support.email.refresh_tokens import refresh_tokens
+from services.support.email.sending.delivery import deliver_emails
+from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
 from services.support.email.server_certificates import list_mail_servers
-from services.support.email.smtp_client import Accepted, Deferred, SmtpConnection
+from services.support.inbox.diagnose_mail import diagnose
+from services.support.mail_servers.refresh_tokens import refresh_tokens
 from shared.database import wall_clock, write_transaction
 from shared.security.certificate_watch import read_expiries
 from tests.mail.oauth_server import OAuthServer
 from tests.support.helper import support_database, support_settings
+from tests.support.inbox.test_mailbox import append, email, rows, watching
 from tests.support.outgoing_emails import queue, read_states
-from tests.support.test_mailbox import append, email, rows, watching
 from tests.token_server import CLIENT_ID, CLIENT_SECRET, service_account_key, token_server
 from tests.waiting import until
 

@@ -22,10 +22,10 @@ from sqlalchemy import Engine, Table, insert, select, update
 
 from services.support.api import build_api
 from services.support.contacts.contacts import put_contact
-from services.support.email.mailbox import FetchedEmail
+from services.support.email.imap.mailbox import FetchedEmail
+from services.support.email.reading.threads import link_message
 from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.message_store import HandledEmail
-from services.support.inbox.threads import link_message
+from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
 from services.support.tables import (
     SUPPORT_DATABASE,

@@ -20,9 +20,9 @@ from cli.local.ports import free_port
 from cli.publish import publish_events
 from services.support.app import serve
 from services.support.contacts.contacts import put_contact
+from services.support.email.writing.translations import format_instant
 from services.support.metrics import REGISTRY
 from services.support.tables import SUPPORT_DATABASE, messages, outgoing_emails, tickets
-from services.support.translations import format_instant
 from shared.contracts.support.contacts import Contact
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import JournalPosition, ResponseDue, SubscriptionStarted, TicketOpened, TicketUncovered

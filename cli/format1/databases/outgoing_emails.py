@@ -12,7 +12,7 @@ from cli.format1.databases.history import read_events
 from cli.format1.databases.new_database import NewDatabase
 from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.positions import is_handled
-from services.support.inbox.threads import message_id_digest
+from services.support.email.reading.threads import message_id_digest
 from services.support.notifications.pending_notifications import PENDING, make_id
 from services.support.tables import ERASED
 from shared import events

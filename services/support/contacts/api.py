@@ -7,9 +7,10 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine
 
-from services.support.contacts import contacts, erase_contact
+from services.support.contacts import contacts
 from services.support.contacts.accounts import find_accounts, select_account_ids
-from services.support.tickets.remaining_quota import list_remaining_quotas
+from services.support.subscriptions.remaining_quota import list_remaining_quotas
+from services.support.tickets.people import erase_contact
 from shared.contracts.fields import ID
 from shared.contracts.support.contacts import Account, Contact, ErasedContact, RemainingQuota
 from shared.contracts.support.fields import EmailAddress

@@ -1,0 +1,1 @@
+"""Emails themselves: writing, reading and sending them, and fetching them from a mailbox."""

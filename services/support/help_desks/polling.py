@@ -14,13 +14,13 @@ from typing import Any, Protocol
 import structlog
 from sqlalchemy import Connection, Engine, Row, select, update
 
-from services.support.accepted_terms import local_zone
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.help_desks.organizations import store_organization
 from services.support.help_desks.outcomes import RECENT_MS, note_outcomes, read_outcomes
 from services.support.help_desks.registry import desks_in_use
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import desk_polls
 from services.support.tickets.ticket_events import get_ticket
 from shared.calendar import day_start

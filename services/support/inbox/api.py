@@ -8,10 +8,10 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine, Row
 
-from services.support.contacts.erase_contact import erase_message
-from services.support.email.attachments import download_attachment
+from services.support.email.reading.attachments import download_attachment
+from services.support.email.reading.forwards import find_forwarded_sender
+from services.support.email.reading.own_addresses import is_staff
 from services.support.inbox import email_commands
-from services.support.inbox.forwards import find_forwarded_sender
 from services.support.inbox.message_queries import (
     get_message,
     list_messages,
@@ -20,8 +20,8 @@ from services.support.inbox.message_queries import (
     read_raw_message,
     with_files,
 )
-from services.support.inbox.own_addresses import is_staff
 from services.support.settings import SupportSettings
+from services.support.tickets.people.erase_contact import erase_message
 from services.support.tickets.ticket_queries import read_ticket
 from shared.contracts.support.inbox import (
     DiscardedEmails,

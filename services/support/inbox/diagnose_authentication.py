@@ -6,14 +6,14 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from services.support.email.mime_parts import Headers
-from services.support.inbox.provider_headers import (
+from services.support.email.reading.mime_parts import Headers
+from services.support.email.reading.provider_headers import (
     RESULTS,
     google_results,
     is_from_own_microsoft_tenant,
     microsoft_results,
 )
-from services.support.inbox.sender_authentication import provider_to_read, trusted_results
+from services.support.email.reading.sender_authentication import provider_to_read, trusted_results
 from services.support.settings import SupportSettings
 from shared.runtime.diagnosis import Diagnosis
 

@@ -10,14 +10,14 @@ from sqlalchemy import Connection, Row, Select, func, select
 
 from services.support.contacts.contacts import list_contacts
 from services.support.contacts.tagged_addresses import find_by_sender, has_any_tag
-from services.support.email.parse_email import ParsedEmail
-from services.support.inbox.own_addresses import is_colleague, is_no_reply, is_staff
+from services.support.email.reading.own_addresses import is_colleague, is_no_reply, is_staff
+from services.support.email.reading.parse_email import ParsedEmail
+from services.support.email.reading.threads import find_linked_ticket, referenced_ticket_ids
 from services.support.inbox.received_email import ReceivedEmail
-from services.support.inbox.threads import find_linked_ticket, referenced_ticket_ids
 from services.support.settings import SupportSettings
 from services.support.tables import messages, notifications, outgoing_emails, tickets
-from services.support.tickets.participants import Participants, read_participants
-from services.support.tickets.recipient import BY_CUSTOMER, find_recipient
+from services.support.tickets.people.participants import Participants, read_participants
+from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
 from shared.contracts.support.contacts import Contact
 from shared.database import lock_name

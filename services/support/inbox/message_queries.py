@@ -8,7 +8,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, func, select
 
 from services.support.contacts.tagged_addresses import read_owners
-from services.support.email.attachments import list_attachments
+from services.support.email.reading.attachments import list_attachments
 from services.support.tables import messages, raw_messages
 from shared.contracts.support.inbox import MessageWithFiles, QuarantinedAccount
 from shared.contracts.support.requests.inbox import MessageFilter

@@ -8,14 +8,14 @@ from hashlib import sha256
 
 from msgspec import Struct
 
-from services.support.email.address_headers import parse_addresses
-from services.support.email.mailbox import FetchedEmail
-from services.support.email.mime_parts import parse_headers
-from services.support.email.parse_email import ParsedEmail, parse_email
-from services.support.inbox.google_group import restore_author_headers
-from services.support.inbox.own_addresses import is_our_mailbox
-from services.support.inbox.sender_authentication import authenticate_sender
-from services.support.inbox.severity import parse_severity
+from services.support.email.imap.mailbox import FetchedEmail
+from services.support.email.reading.address_headers import parse_addresses
+from services.support.email.reading.google_group import restore_author_headers
+from services.support.email.reading.mime_parts import parse_headers
+from services.support.email.reading.own_addresses import is_our_mailbox
+from services.support.email.reading.parse_email import ParsedEmail, parse_email
+from services.support.email.reading.sender_authentication import authenticate_sender
+from services.support.email.reading.severity import parse_severity
 from services.support.settings import SupportSettings
 from shared.clock import Clock
 from shared.events import Severity

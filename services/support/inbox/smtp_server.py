@@ -15,8 +15,8 @@ from aiosmtpd.lmtp import LMTP
 from aiosmtpd.smtp import SMTP
 from sqlalchemy import Engine
 
-from services.support.email.mailbox import FetchedEmail
-from services.support.email.mime_parts import parse_headers
+from services.support.email.imap.mailbox import FetchedEmail
+from services.support.email.reading.mime_parts import parse_headers
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
 from shared.clock import Clock

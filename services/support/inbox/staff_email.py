@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import re
 
-from services.support.email.address_headers import parse_addresses
-from services.support.email.mime_parts import parse_headers
+from services.support.email.reading.address_headers import parse_addresses
+from services.support.email.reading.forwards import is_forward
+from services.support.email.reading.mime_parts import parse_headers
+from services.support.email.reading.own_addresses import is_our_mailbox
 from services.support.inbox.email_context import ReferencedTicket
-from services.support.inbox.forwards import is_forward
-from services.support.inbox.own_addresses import is_our_mailbox
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.settings import SupportSettings
 

@@ -10,11 +10,11 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Engine
 
-from services.support.backlog.choose_emails import choose_emails, mailbox_name
-from services.support.email.mailbox import FetchedEmail, MailboxState, receive_emails
-from services.support.email.refresh_tokens import keep_refresh_token
+from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
+from services.support.inbox.backlog.choose_emails import choose_emails, mailbox_name
 from services.support.inbox.ingest_email import ingest_email
-from services.support.inbox.message_store import read_position
+from services.support.inbox.store import read_position
+from services.support.mail_servers.refresh_tokens import keep_refresh_token
 from services.support.settings import SupportSettings
 from shared.database import WATCHING, Clock, read_transaction
 from shared.database.leader_election import leadership

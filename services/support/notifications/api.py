@@ -8,8 +8,7 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Path, Query
 from sqlalchemy import Engine
 
-from services.support.contacts.erase_contact import erase_emails
-from services.support.email.outbox import erase_statements
+from services.support.email.sending.outbox import erase_statements
 from services.support.notifications.invoice_emails import (
     invoice_recipient,
     list_deliveries,
@@ -19,6 +18,7 @@ from services.support.notifications.pending_notifications import list_pending
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
+from services.support.tickets.people.erase_contact import erase_emails
 from shared.contracts.fields import ID
 from shared.contracts.support.notifications import (
     AlertReceipt,

@@ -9,10 +9,10 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError
 
-from services.support.accepted_terms import local_zone
+from services.support.installation.profile.overrides import apply_profile
 from services.support.notifications.staff_alerts import email_staff
-from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_expiry
 from shared.database import Clock, write_transaction

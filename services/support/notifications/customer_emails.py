@@ -10,15 +10,15 @@ import structlog
 from sqlalchemy import Connection, Row, func, select
 
 from services.support.contacts.contacts import list_notified_contacts
-from services.support.email.compose_email import AttachedFile, HeaderInjection
-from services.support.email.outbox import queue_email
-from services.support.email.render_email import render_email
-from services.support.email.write_email import write_email
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.translations import email_locale
+from services.support.email.writing.write_email import write_email
+from services.support.installation.profile.overrides import apply_profile
 from services.support.notifications.pending_notifications import make_id
-from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails
-from services.support.translations import email_locale
 from shared.contracts.support.contacts import Contact, Recipient
 from shared.contracts.support.notifications import QueuedEmails
 from shared.contracts.support.requests.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from sqlalchemy import ColumnElement, Connection, or_, select, update
 
-from services.support.email.compose_email import AttachedFile
-from services.support.email.outbox import UNDELIVERED, get_email, queue_email
-from services.support.email.render_email import render_email
-from services.support.email.write_email import write_email
-from services.support.profile.overrides import apply_profile
+from services.support.email.sending.outbox import UNDELIVERED, get_email, queue_email
+from services.support.email.writing.compose_email import AttachedFile
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.write_email import write_email
+from services.support.installation.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock

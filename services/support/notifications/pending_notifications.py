@@ -9,7 +9,7 @@ from hashlib import sha256
 
 from sqlalchemy import Connection, select, update
 
-from services.support.email.outbox import cancel_emails
+from services.support.email.sending.outbox import cancel_emails
 from services.support.tables import counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
 from shared import events

@@ -8,11 +8,11 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
-from services.support.email.outbox import queue_email
-from services.support.email.render_email import render_email
-from services.support.email.write_email import write_email
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.write_email import write_email
+from services.support.installation.profile.overrides import apply_profile
 from services.support.notifications.pending_notifications import make_id
-from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import staff, tickets
 from shared.alerts.kinds import parse_kinds

@@ -12,14 +12,14 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, func, select
 
-from services.support.email.compose_email import Email
-from services.support.email.outbox import queue_email
-from services.support.email.render_email import render_email
-from services.support.email.write_email import AUTOMATIC_HEADERS, write_email
-from services.support.profile.overrides import apply_profile
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.compose_email import Email
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.translations import email_locale, format_instant
+from services.support.email.writing.write_email import AUTOMATIC_HEADERS, write_email
+from services.support.installation.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
-from services.support.translations import email_locale, format_instant
 from shared.clock import Clock
 from shared.contracts.support.contacts import Recipient
 from shared.contracts.support.notifications import NotificationState

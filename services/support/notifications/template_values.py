@@ -9,13 +9,13 @@ from urllib.parse import quote
 
 from msgspec.structs import asdict
 
-from services.support.notifications.terms_notices import CustomerPlan
-from services.support.translations import (
+from services.support.email.writing.translations import (
     email_locale,
     format_instant,
     format_percent,
     severity_names,
 )
+from services.support.notifications.terms_notices import CustomerPlan
 from shared import events
 from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language

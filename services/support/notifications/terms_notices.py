@@ -14,9 +14,9 @@ import msgspec
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, select
 
-from services.support.accepted_terms import accepted_terms
 from services.support.notifications.pending_notifications import PENDING, ObsoleteNotification
-from services.support.plans import plan_on, read_plans
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.subscriptions.plans import plan_on, read_plans
 from services.support.tables import notifications, subscriptions, terms
 from shared.database import WriteWatch, read_transaction
 from shared.events import TermsNoticeDue

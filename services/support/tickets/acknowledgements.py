@@ -10,17 +10,17 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Row, func, select, update
 
-from services.support.accepted_terms import local_zone
-from services.support.email.render_email import RenderedEmail, render_email
-from services.support.inbox.threads import reply_subject
-from services.support.profile.overrides import apply_profile
+from services.support.email.reading.threads import reply_subject
+from services.support.email.writing.render_email import RenderedEmail, render_email
+from services.support.email.writing.translations import format_instant, severity_keywords, severity_names
+from services.support.installation.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import outgoing_emails, tickets
-from services.support.tickets.participant_choices import address_digest
-from services.support.tickets.participants import read_participants
+from services.support.tickets.people.participant_choices import address_digest
+from services.support.tickets.people.participants import read_participants
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
-from services.support.translations import format_instant, severity_keywords, severity_names
 from shared.clock import Clock
 from shared.contracts.support.contacts import Recipient
 from shared.time import HOUR

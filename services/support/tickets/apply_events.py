@@ -10,8 +10,8 @@ from typing import Any
 from msgspec import UNSET
 from sqlalchemy import Connection, Row, select, update
 
-from services.support.accepted_terms import accepted_terms
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import plan_changes, quotas, subscriptions, tickets
 from services.support.tickets.acknowledgements import AcknowledgementResult, acknowledge_ticket
 from shared import events

@@ -14,11 +14,11 @@ from msgspec import Struct
 from sqlalchemy import Connection, Row, Select, func, select
 
 from services.support.contacts.tagged_addresses import read_owners
-from services.support.inbox.own_addresses import is_colleague, is_same_organization
+from services.support.email.reading.own_addresses import is_colleague, is_same_organization
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, outgoing_emails, ticket_events, tickets
+from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
-from services.support.tickets.thread_emails import ThreadEmail, read_thread_emails
 
 
 class SharedEmail(Struct, frozen=True):

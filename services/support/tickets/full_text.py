@@ -25,8 +25,8 @@ from sqlalchemy import (
     union_all,
 )
 
-from services.support.email.outbox import TEXT_BYTES, get_email
-from services.support.email.parse_email import parse_email
+from services.support.email.reading.parse_email import parse_email
+from services.support.email.sending.outbox import TEXT_BYTES, get_email
 from services.support.tables import (
     addresses,
     contacts,

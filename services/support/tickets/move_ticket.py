@@ -11,10 +11,10 @@ from typing import Any
 from sqlalchemy import Connection, Row, select, update
 
 from services.support.contacts.contacts import list_contacts
+from services.support.email.reading.severity import SEVERITIES
 from services.support.help_desks.registry import is_from_help_desk
-from services.support.inbox.severity import SEVERITIES
-from services.support.plans import closing_time_matters
 from services.support.settings import SupportSettings
+from services.support.subscriptions.plans import closing_time_matters
 from services.support.tables import (
     messages,
     notes,
@@ -24,16 +24,11 @@ from services.support.tables import (
     tickets,
 )
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.participant_choices import copy_choices, remove_people
-from services.support.tickets.participants import Participants, read_participants
-from services.support.tickets.recipient import find_recipient
-from services.support.tickets.requester import (
-    UNKNOWN_ACCOUNT,
-    Requester,
-    contact_of_account,
-    find_requester,
-)
-from services.support.tickets.thread_emails import read_thread_emails
+from services.support.tickets.people.participant_choices import copy_choices, remove_people
+from services.support.tickets.people.participants import Participants, read_participants
+from services.support.tickets.people.recipient import find_recipient
+from services.support.tickets.people.thread_emails import read_thread_emails
+from services.support.tickets.requester import UNKNOWN_ACCOUNT, Requester, contact_of_account, find_requester
 from services.support.tickets.ticket_commands import list_work, next_entry
 from services.support.tickets.ticket_events import (
     NewTicket,

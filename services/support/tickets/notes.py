@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from fastapi import Response
 from sqlalchemy import Connection, func, insert, select
 
-from services.support.email.attachments import make_download
-from services.support.email.compose_email import AttachedFile, media_type
+from services.support.email.reading.attachments import make_download
+from services.support.email.writing.compose_email import AttachedFile, media_type
 from services.support.tables import note_attachments, notes
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.ticket_events import lock_ticket

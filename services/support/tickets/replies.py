@@ -7,13 +7,13 @@ from hashlib import sha256
 
 from sqlalchemy import Connection, select
 
-from services.support.email.compose_email import AttachedFile
-from services.support.email.render_email import render_reply
-from services.support.profile.overrides import apply_profile
+from services.support.email.writing.compose_email import AttachedFile
+from services.support.email.writing.render_email import render_reply
+from services.support.installation.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.participants import read_participants
+from services.support.tickets.people.participants import read_participants
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import get_ticket, lock_ticket

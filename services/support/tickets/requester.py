@@ -9,10 +9,10 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
-from services.support.accepted_terms import local_zone
 from services.support.contacts.contacts import get_contact
-from services.support.profile.overrides import apply_profile
+from services.support.installation.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import subscriptions
 from shared.calendar import local_date
 from shared.contracts.support.contacts import Contact

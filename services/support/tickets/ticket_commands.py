@@ -7,8 +7,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
 
+from services.support.notifications.handover import awaits_assignee
 from services.support.tables import tickets, work_entries
-from services.support.tickets.handover import awaits_assignee
 from services.support.tickets.ticket_events import (
     event_with_key,
     lock_ticket,

@@ -11,15 +11,15 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
-from services.support.email.compose_email import AttachedFile, HeaderInjection
-from services.support.email.outbox import queue_email
-from services.support.email.render_email import RenderedEmail
-from services.support.email.write_email import write_email
-from services.support.inbox.threads import link_message, reply_subject
+from services.support.email.reading.threads import link_message, reply_subject
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
+from services.support.email.writing.render_email import RenderedEmail
+from services.support.email.writing.write_email import write_email
 from services.support.settings import SupportSettings
 from services.support.tables import messages
-from services.support.tickets.participants import read_participants
-from services.support.tickets.recipient import BY_CUSTOMER
+from services.support.tickets.people.participants import read_participants
+from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
 from shared.contracts.support.contacts import Recipient

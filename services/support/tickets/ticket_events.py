@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, insert, select, update
 
-from services.support.plans import closing_time_matters
+from services.support.subscriptions.plans import closing_time_matters
 from services.support.tables import EVENT_OUTBOX, messages, notes, ticket_events, tickets, work_entries
 from services.support.tickets.requester import Requester
 from shared import events

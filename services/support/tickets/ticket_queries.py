@@ -6,23 +6,18 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
-from services.support.email.outbox import with_text
-from services.support.email.packed_emails import read_emails
+from services.support.email.sending.outbox import with_text
+from services.support.email.sending.packed_emails import read_emails
 from services.support.inbox.message_queries import with_files
 from services.support.settings import SupportSettings
+from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events, work_entries
 from services.support.tickets.notes import list_notes
-from services.support.tickets.participants import read_participants
-from services.support.tickets.remaining_quota import list_remaining_quotas
+from services.support.tickets.people.participants import read_participants
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.viewers import list_viewers
 from shared.contracts.support.contacts import RemainingQuota
-from shared.contracts.support.tickets import (
-    ResolutionStatus,
-    SlaStatus,
-    Ticket,
-    TicketDetails,
-)
+from shared.contracts.support.tickets import ResolutionStatus, SlaStatus, Ticket, TicketDetails
 
 
 def read_ticket(connection: Connection, ticket: str, now: int) -> Ticket:

@@ -18,10 +18,10 @@ import structlog
 from sqlalchemy import Engine, Row, func, select
 
 from services.support import metrics
-from services.support.accepted_terms import accepted_terms
-from services.support.inbox.severity import SEVERITIES
-from services.support.plans import list_all_terms, plan_on, read_plans
+from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.subscriptions.plans import list_all_terms, plan_on, read_plans
 from services.support.tables import outbox, plan_changes, subscriptions, terms_records, ticket_events, tickets
 from services.support.tickets.apply_events import drop_deadline
 from services.support.tickets.ticket_events import lock_ticket

@@ -7,11 +7,11 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, case, func, or_, select
 
-from services.support.accepted_terms import accepted_terms
-from services.support.email.outbox import UNDELIVERED
-from services.support.plans import is_always_promised
+from services.support.email.sending.outbox import UNDELIVERED
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.subscriptions.plans import is_always_promised
+from services.support.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
-from services.support.tickets.remaining_quota import list_remaining_quotas, read_quota_promises
 from services.support.tickets.ticket_queries import TicketRow, ticket_at
 from shared.calendar import local_date
 from shared.contracts.support.outbox import ListedEmail

@@ -18,7 +18,7 @@ from services.billing.invoices.issue import issue_due_invoices
 from services.billing.invoices.price_waivers import list_waivers
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import read_document, read_invoice
-from services.support.email.render_email import render_email
+from services.support.email.writing.render_email import render_email
 from shared.errors import Conflict, InvalidRequest
 from shared.money import format_amount
 from shared.time import parse_instant

@@ -13,9 +13,9 @@ from services.billing.gauges import update_ledger_gauges
 from services.billing.invoices import undelivered as undelivered_invoices
 from services.billing.invoices.emails import send_invoice_emails, send_next
 from services.billing.invoices.undelivered import follow_deliveries
-from services.support.email import outbox
-from services.support.email.bounces import Bounce
-from services.support.email.smtp_client import Accepted, Refused
+from services.support.email.sending import outbox
+from services.support.email.sending.bounces import Bounce
+from services.support.email.sending.smtp_client import Accepted, Refused
 from services.support.tables import outgoing_emails
 from services.support.tickets.worklist import read_undelivered
 from shared.contracts.support.client import SupportClient

@@ -17,9 +17,9 @@ from services.billing.statements.emails import jobs as sender
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import email_switches
 from services.support.contacts.contacts import put_contact
-from services.support.contacts.erase_contact import erase_contact
 from services.support.notifications import customer_emails
 from services.support.tables import outgoing_emails
+from services.support.tickets.people.erase_contact import erase_contact
 from shared.contracts.client import send_request
 from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction

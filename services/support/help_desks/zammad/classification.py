@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from services.support.email.reading.severity import SEVERITIES
 from services.support.help_desks.classification import RANKED_KINDS, choose_value, read_tags
 from services.support.help_desks.zammad.delivery_record import DeliveryProblem
 from services.support.help_desks.zammad.payload import ZammadTicket, is_unrendered
-from services.support.inbox.severity import SEVERITIES
 from services.support.settings import SupportSettings
 from shared.events import Severity, TicketKind
 

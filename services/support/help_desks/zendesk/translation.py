@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from services.support.email.reading.severity import SEVERITIES
 from services.support.help_desks.classification import RANKED_KINDS, choose_value, read_tags
 from services.support.help_desks.desk_ticket import DeskTicket, DeskWork
 from services.support.help_desks.zendesk.authors import TicketAuthors
@@ -21,7 +22,6 @@ from services.support.help_desks.zendesk.payload import (
     ZendeskTicket,
     ZendeskUser,
 )
-from services.support.inbox.severity import SEVERITIES
 from services.support.settings import SupportSettings
 
 COMMENTS = ("Comment", "VoiceComment", "FacebookComment")

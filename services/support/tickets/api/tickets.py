@@ -13,16 +13,16 @@ from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 
-from services.support.email.compose_email import AttachedFile
+from services.support.email.writing.compose_email import AttachedFile
+from services.support.notifications.handover import hand_over
 from services.support.settings import SupportSettings
+from services.support.subscriptions.remaining_quota import work_has_quota
 from services.support.tickets import ticket_commands
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
-from services.support.tickets.handover import hand_over
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note
-from services.support.tickets.participants import choose_participant
-from services.support.tickets.remaining_quota import work_has_quota
+from services.support.tickets.people.participants import choose_participant
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.requester import contact_of_account, find_requester
 from services.support.tickets.ticket_events import (

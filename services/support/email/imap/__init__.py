@@ -1,0 +1,1 @@
+"""Fetches emails from an IMAP mailbox."""

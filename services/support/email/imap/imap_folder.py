@@ -1,0 +1,255 @@
+"""One IMAP session on one folder, without the quirks of servers and of the client library."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import random
+import re
+import socket
+import ssl
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import Any, Literal
+
+from imapclient import IMAPClient, SocketTimeout
+from imapclient.exceptions import IMAPClientAbortError, IMAPClientError, LoginError
+from msgspec import Struct
+
+from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
+from shared.clock import wall_clock
+from shared.time import DAY, Instant, plausible_instant
+from shared.web.oauth import AccessToken, AccessTokens
+
+Tls = Literal["auto", "implicit", "starttls", "none"]
+"""`auto` goes by the port and by what the server offers, and sends no secret to another machine in clear."""
+
+_CONNECT_S = 5.0
+_UIDS_AT_ONCE = 50_000
+"""imaplib refuses an answer with a line of more than a million bytes."""
+_ENTRIES_AT_ONCE = 500
+_PLAIN_PORT = 143
+_MOST_DAMAGED = 8
+"""Where so many emails in a row, or all of the folder's, cannot be listed, the server is at fault."""
+_SESSION_TROUBLE = re.compile(r"throttled|AccessTokenExpired|not connected|\[OVERQUOTA\]", re.IGNORECASE)
+
+
+class Mailbox(Struct, frozen=True):
+    """Our mailbox, and how to read it.
+
+    Certificates are verified, against `ca_file` if there is one. Of an email above `max_bytes` only the first
+    `cut_bytes` are fetched. With `tokens` we log in by XOAUTH2 instead of with `password`.
+    """
+
+    host: str
+    port: int
+    user: str
+    password: str
+    folder: str = "INBOX"
+    tls: Tls = "implicit"
+    ca_file: str | None = None
+    poll_s: float = 5.0
+    """How often to look for new emails."""
+    timeout_s: float = 60.0
+    retry_s: float = 60.0
+    """The longest pause before the next attempt to connect."""
+    max_bytes: int = 120_000_000
+    cut_bytes: int = 1_048_576
+    tokens: AccessTokens | None = None
+
+    def __repr__(self) -> str:  # no password in any traceback
+        return f"Mailbox({self.host}:{self.port}, {self.folder}, tls={self.tls})"
+
+
+class FolderEntry(Struct, frozen=True):
+    """An email in the folder that was not fetched yet. Where the server does not give them, `size` is 0 and
+    `received_at` is now. `is_read` is also true of drafts and of emails that are marked as deleted."""
+
+    uid: int
+    size: int
+    received_at: Instant
+    is_read: bool = False
+    is_answered: bool = False
+
+
+class FolderUnavailable(IMAPClientError):  # type: ignore[misc]
+    """The folder cannot be opened; the message is the server's."""
+
+
+def is_session_trouble(error: Exception) -> bool:
+    """Whether the server says that it serves this session or this user no more for now: no email is at
+    fault."""
+    return bool(_SESSION_TROUBLE.search(str(error)))
+
+
+class ImapFolder:
+    """A session. Any method may raise OSError, IMAPClientError or TokenError, and opening it NotEncrypted;
+    the session cannot be used after that."""
+
+    def __init__(self, mailbox: Mailbox) -> None:
+        self._mailbox = mailbox
+        self._uidnext: int | None = None
+        self.count = 0
+        """How many emails the folder had when it was last opened."""
+        # Else it formats every line of every email, and logs the login.
+        logging.getLogger("imapclient").setLevel(logging.WARNING)
+        self._token: AccessToken | None = mailbox.tokens.get() if mailbox.tokens else None
+        self.is_encrypted = mailbox.tls == "implicit" or (
+            mailbox.tls == "auto" and mailbox.port != _PLAIN_PORT
+        )
+        context = ssl.create_default_context(cafile=mailbox.ca_file)
+        client = IMAPClient(
+            mailbox.host,
+            mailbox.port,
+            ssl=self.is_encrypted,
+            ssl_context=context,
+            timeout=SocketTimeout(_CONNECT_S, mailbox.timeout_s),
+        )
+        self._client: Any = client
+        try:
+            client.normalise_times = False
+            if not self.is_encrypted and mailbox.tls != "none":
+                self._start_tls(context)
+            self._log_in()
+        except BaseException:
+            self.cut()
+            raise
+
+    def _start_tls(self, context: ssl.SSLContext) -> None:
+        if self._mailbox.tls == "starttls" or self._client.has_capability("STARTTLS"):
+            self._client.starttls(context)
+            self.is_encrypted = True
+        elif not is_this_machine(self._client.socket().getpeername()[0]):
+            raise NotEncrypted("IMAP")
+
+    def _log_in(self) -> None:
+        if self._token is None:
+            user, password = self._mailbox.user, self._mailbox.password
+            # LOGIN takes ASCII only.
+            (self._client.login if (user + password).isascii() else self._client.plain_login)(user, password)
+            return
+        # Google explains a refusal in a second challenge, and waits for an empty answer to it.
+        answers = [f"user={self._mailbox.user}\1auth=Bearer {self._token.value}\1\1".encode()]
+        try:
+            self._client.sasl_login("XOAUTH2", lambda _: answers.pop() if answers else b"")
+        except LoginError:
+            self._discard_token()
+            raise
+
+    def _discard_token(self) -> None:
+        if self._mailbox.tokens is not None and self._token is not None:
+            self._mailbox.tokens.discard(self._token)
+
+    def has_old_token(self) -> bool:
+        """Whether there is a newer token than this session's. Microsoft and Google end a session with its
+        token, so a new one is due."""
+        tokens = self._mailbox.tokens
+        return tokens is not None and self._token is not None and tokens.get().value != self._token.value
+
+    def cut(self) -> None:
+        """End the session at once; a thread that waits for the server gets an error."""
+        with contextlib.suppress(OSError):
+            self._client.socket().shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        """Free what the session holds."""
+        self.cut()
+        with contextlib.suppress(OSError, IMAPClientError):
+            self._client.shutdown()
+
+    def select(self) -> int:
+        """Open the folder for reading, also if it is open already, and return its UIDVALIDITY.
+
+        Raises FolderUnavailable.
+        """
+        try:
+            status = self._client.select_folder(self._mailbox.folder, readonly=True)
+        except IMAPClientAbortError:
+            raise
+        except IMAPClientError as error:
+            self._discard_token()  # Microsoft accepts a login whose token does not open the mailbox
+            raise FolderUnavailable(str(error)) from None
+        self.count = status.get(b"EXISTS", 0)
+        self._uidnext = status.get(b"UIDNEXT")
+        if not isinstance(status.get(b"UIDVALIDITY"), int):
+            raise FolderUnavailable("the server gives no UIDVALIDITY")
+        return int(status[b"UIDVALIDITY"])
+
+    def above(self, uid: int) -> Iterator[FolderEntry]:
+        """The emails with a higher UID, in order."""
+        first, window = uid + 1, _UIDS_AT_ONCE
+        while self._uidnext is None or first < self._uidnext:
+            last = None if self._uidnext is None else min(first + window, self._uidnext) - 1
+            found = self._client.search(["UID", f"{first}:{last or '*'}"])
+            uids = sorted(one for one in found if one >= first)  # "n:*" always includes the last email
+            yield from self._entries_in_parts(uids)
+            if last is None:
+                return
+            first, window = last + 1, window if uids else window * 4
+
+    def find(self, uids: list[int]) -> list[FolderEntry]:
+        """Those of a few hundred emails that are still in the folder, in order."""
+        return self._entries(sorted(self._client.search(["UID", ",".join(map(str, uids))])))
+
+    def find_unread(self, since: int) -> Iterator[FolderEntry]:
+        """The unread emails that came at `since` (ms) or later, and some that came a little earlier."""
+        day = datetime.fromtimestamp(max(0, since - DAY) // 1_000, UTC).date()  # the server has its own zone
+        return self._entries_in_parts(sorted(self._client.search(["UNSEEN", "SINCE", day])))
+
+    def fetch_newest_headers(self, count: int) -> list[bytes]:
+        """The headers of the last emails in the folder, the newest first. None is marked as read."""
+        numbers = list(range(self.count, max(0, self.count - count), -1))
+        self._client.use_uid = False
+        try:
+            answers = self._client.fetch(numbers, ["BODY.PEEK[HEADER]"])
+        finally:
+            self._client.use_uid = True
+        headers = [answers.get(number, {}).get(b"BODY[HEADER]") for number in numbers]
+        return [bytes(one) for one in headers if one]
+
+    def _entries_in_parts(self, uids: list[int]) -> Iterator[FolderEntry]:
+        for start in range(0, len(uids), _ENTRIES_AT_ONCE):
+            yield from self._entries(uids[start : start + _ENTRIES_AT_ONCE])
+
+    def _entries(self, uids: list[int]) -> list[FolderEntry]:
+        answers: dict[int, dict[bytes, Any]] = {}
+        try:
+            answers = self._client.fetch(uids, ["RFC822.SIZE", "INTERNALDATE", "FLAGS"])
+        except IMAPClientAbortError:
+            raise
+        except IMAPClientError as error:
+            if is_session_trouble(error):
+                raise
+            if half := len(uids) // 2:  # one is damaged, and the others must not pass for new and unread
+                both = self._entries(uids[:half]) + self._entries(uids[half:])
+                if len(both) >= min(_MOST_DAMAGED, self.count) and not any(entry.size for entry in both):
+                    raise
+                return both
+        entries = []
+        for uid in uids:
+            answer = answers.get(uid, {})
+            size, date = answer.get(b"RFC822.SIZE"), answer.get(b"INTERNALDATE")
+            received = plausible_instant(int(date.timestamp()) * 1_000) if date is not None else wall_clock()
+            flags = {flag.lower() for flag in answer.get(b"FLAGS", ()) if isinstance(flag, bytes)}
+            is_read = not flags.isdisjoint((b"\\seen", b"\\deleted", b"\\draft"))
+            size = size if isinstance(size, int) else 0
+            entries.append(FolderEntry(uid, size, received, is_read, b"\\answered" in flags))
+        return entries
+
+    def fetch(self, uid: int, part: str = "") -> bytes:
+        """An email, which is not marked as read. Raises IMAPClientError if the server does not give it."""
+        answer = self._client.fetch([uid], [f"BODY.PEEK[]{part}"]).get(uid, {})
+        for name, data in answer.items():
+            if name.startswith(b"BODY[]") and data:
+                return bytes(data)
+        raise IMAPClientError(f"the email with uid {uid} was not given")
+
+    def find_other(self, uid: int) -> int:
+        """The UID of any other email in the folder, not always the same: it may be damaged. `uid` itself if
+        there is none near it."""
+        near = self._client.search(["UID", f"{max(1, uid - _UIDS_AT_ONCE)}:{uid + _UIDS_AT_ONCE}"])
+        return int(random.choice([one for one in near if one != uid] or [uid]))
+
+    def fetch_beginning(self, uid: int) -> bytes:
+        """The first `cut_bytes` of an email."""
+        return self.fetch(uid, f"<0.{self._mailbox.cut_bytes}>")

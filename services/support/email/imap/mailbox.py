@@ -1,0 +1,238 @@
+"""Receive emails from an IMAP mailbox: every email above a position is handed over, in order, until
+cancelled."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+import ssl
+import threading
+import time
+from collections.abc import Callable, Iterable
+from contextvars import copy_context
+
+import structlog
+from imapclient.exceptions import IMAPClientError, LoginError
+from msgspec import Struct
+
+from services.support.email.imap.imap_folder import (
+    FolderEntry,
+    FolderUnavailable,
+    ImapFolder,
+    Mailbox,
+    is_session_trouble,
+)
+from services.support.mail_servers.mail_login import NotEncrypted, advise_login, hide_secrets
+from shared.runtime.failpoints import failpoint
+from shared.time import Instant
+from shared.user_input.encoded_words import sanitize_header
+from shared.web.oauth import TokenError
+
+log = structlog.get_logger()
+
+_ATTEMPTS = 3
+"""How often an email is fetched before it is handed over without its content."""
+_LONGEST_OUTAGE_S = 3600.0
+"""How long attempts do not count while the server gives no other email either."""
+_LONGEST_BACKOFF_S = 900.0
+_BACKOFF = re.compile(r"Backoff Time: (\d{1,9}) milliseconds")
+"""How Microsoft says for how long it throttles us."""
+SERVER_ERRORS = (OSError, EOFError, IMAPClientError, TokenError, NotEncrypted)
+"""What a session raises."""
+
+ChooseEmails = Callable[[ImapFolder, int], Iterable[FolderEntry]]
+"""Which emails of a folder with this UIDVALIDITY are to be handed over now."""
+
+
+class FetchedEmail(Struct, frozen=True):
+    """One email as our mail server gave it.
+
+    `received_at` is when the server received it, `size` what the server says. `problem` says why `raw` is
+    empty or incomplete.
+    """
+
+    uidvalidity: int
+    uid: int
+    received_at: Instant
+    size: int
+    raw: bytes
+    problem: str | None = None
+
+
+class MailboxState(Struct):
+    """Whether the mailbox can be read; written by the thread that reads it, for /ready and metrics."""
+
+    connected: bool = False
+    error: str | None = None
+    """What is wrong now, in words for staff; None while all is well."""
+    elsewhere: bool = False
+    """Another instance reads the mailbox; this one stands by."""
+
+
+async def receive_emails(
+    mailbox: Mailbox,
+    position: Callable[[int], int],
+    handle: Callable[[FetchedEmail], object],
+    state: MailboxState,
+    choose: ChooseEmails | None = None,
+) -> None:
+    """Call `handle` with every email above `position(uidvalidity)` (0: none was handled yet), in order of
+    UID, until cancelled. Both are called in a thread of its own. `choose` may name other emails instead.
+
+    When `handle` returns, the email must be stored and the position be its UID. What either raises is raised
+    here; nothing that the server does ends it. An email that could not be fetched three times, while others
+    could, is handed over with a `problem`.
+    """
+    choose = choose or (lambda folder, uidvalidity: folder.above(position(uidvalidity)))
+    loop, receiver = asyncio.get_running_loop(), _Receiver(mailbox, choose, handle, state)
+    ended: asyncio.Future[None] = loop.create_future()
+
+    def report_end(error: Exception | None) -> None:
+        if not ended.done():
+            ended.set_exception(error) if error else ended.set_result(None)
+
+    def run() -> None:
+        error = None
+        try:
+            receiver.run()
+        except Exception as caught:
+            error = caught
+        with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+            loop.call_soon_threadsafe(report_end, error)
+
+    # Not a thread of the loop's pool: the interpreter would wait for it at its end.
+    threading.Thread(target=copy_context().run, args=[run], name="mailbox", daemon=True).start()
+    try:
+        await asyncio.shield(ended)
+    finally:
+        receiver.stop()
+        await asyncio.wait({ended}, timeout=5)
+
+
+class _Receiver:
+    """The session with the server, and how often the next email could not be fetched."""
+
+    def __init__(
+        self,
+        mailbox: Mailbox,
+        choose: ChooseEmails,
+        handle: Callable[[FetchedEmail], object],
+        state: MailboxState,
+    ) -> None:
+        self.mailbox, self.choose, self.handle, self.state = mailbox, choose, handle, state
+        self.stopping = threading.Event()
+        self.folder: ImapFolder | None = None
+        self.next_email, self.failures, self.first_attempt_at = (0, 0), 0, 0.0
+
+    def stop(self) -> None:
+        """Make `run` return at once, also while it waits for a silent server."""
+        self.stopping.set()
+        if self.folder is not None:
+            self.folder.cut()
+
+    def run(self) -> None:
+        """Receive emails until `stop` is called."""
+        pause_s = 1.0
+        while not self.stopping.is_set():
+            try:
+                self.folder = ImapFolder(self.mailbox)
+                while not self.stopping.is_set():
+                    self.receive_new(self.folder)
+                    pause_s = 1.0
+                    self.stopping.wait(self.mailbox.poll_s)
+                    if self.folder.has_old_token():
+                        break
+            except SERVER_ERRORS as error:
+                if not self.stopping.is_set():
+                    self.state.connected, self.state.error = False, explain_error(error, self.mailbox)
+                    wait_s = max(pause_s, _read_backoff(error))
+                    log.warning("mailbox.unavailable", reason=self.state.error, retry_in_s=wait_s)
+                    self.stopping.wait(wait_s)
+                    pause_s = min(self.mailbox.retry_s, pause_s * 2)
+            finally:
+                if self.folder is not None:
+                    self.folder.close()
+        self.state.connected, self.state.error = False, None
+
+    def receive_new(self, folder: ImapFolder) -> None:
+        """Hand over the emails that are due."""
+        uidvalidity = folder.select()
+        self.state.connected = True
+        for entry in self.choose(folder, uidvalidity):
+            if self.stopping.is_set():
+                return
+            email = self.fetch(folder, uidvalidity, entry)
+            failpoint("mailbox.fetched")
+            self.handle(email)
+            failpoint("mailbox.handled")
+            if folder.has_old_token():
+                break
+        self.state.error = None
+
+    def fetch(self, folder: ImapFolder, uidvalidity: int, entry: FolderEntry) -> FetchedEmail:
+        """Fetch one email. The last attempt asks for its beginning only: that may arrive even if the
+        connection breaks each time during the whole. Raises what the session raises."""
+        if self.next_email != (uidvalidity, entry.uid):
+            self.next_email, self.failures = (uidvalidity, entry.uid), 0
+            self.first_attempt_at = time.monotonic()
+        raw, problem, is_last = b"", None, self.failures == _ATTEMPTS - 1
+        try:
+            if self.failures == _ATTEMPTS:
+                log.error("mailbox.unfetchable", uid=entry.uid, uidvalidity=uidvalidity)
+                problem = f"the mail server did not deliver it in {_ATTEMPTS} attempts"
+            elif is_last or entry.size > self.mailbox.max_bytes:
+                raw = folder.fetch_beginning(entry.uid)
+                if is_last and len(raw) >= self.mailbox.cut_bytes:
+                    problem = "only its beginning could be fetched"
+            else:
+                raw = folder.fetch(entry.uid)
+        except SERVER_ERRORS as error:
+            folder.close()
+            if not self.stopping.is_set() and not is_session_trouble(error) and self.is_to_blame(entry.uid):
+                self.failures += 1
+            raise
+        return FetchedEmail(uidvalidity, entry.uid, entry.received_at, entry.size, raw, problem)
+
+    def is_to_blame(self, uid: int) -> bool:
+        """Whether an email could not be fetched although the server gives others, or has given none for
+        long."""
+        if time.monotonic() - self.first_attempt_at >= _LONGEST_OUTAGE_S:
+            return True
+        try:
+            self.folder = ImapFolder(self.mailbox)  # an error may have ended the other session
+            self.folder.select()
+            self.folder.fetch_beginning(self.folder.find_other(uid))
+        except SERVER_ERRORS:
+            return False
+        return True
+
+
+def _read_backoff(error: Exception) -> float:
+    """The seconds that the server asks us to wait, or 0."""
+    asked = _BACKOFF.search(str(error))
+    return min(_LONGEST_BACKOFF_S, int(asked[1]) / 1_000) if asked else 0.0
+
+
+def explain_error(error: Exception, mailbox: Mailbox) -> str:
+    """What is wrong, for the person who can correct it."""
+    text = sanitize_header(hide_secrets(str(error) or type(error).__name__, mailbox.password), 200)
+    if text.startswith(("b'", 'b"')):  # imaplib quotes the server's answer as bytes
+        text = text[2:].removesuffix(text[1])
+    server = f"{mailbox.host}:{mailbox.port}"
+    if isinstance(error, TokenError):
+        return f"there is no token for {server}: {error}"
+    if isinstance(error, NotEncrypted):
+        return f"the mail server {server} is not safe: {error}"
+    if isinstance(error, LoginError) or "authenticated but not connected" in text:
+        advice = advise_login(text, "IMAP", oauth=mailbox.tokens is not None)
+        return f"the mail server {server} refuses the login: {text}; {advice}"
+    if isinstance(error, FolderUnavailable) and not is_session_trouble(error):
+        advice = "check GARANT_SUPPORT_IMAP_FOLDER"
+        return f"the folder {mailbox.folder} at {server} cannot be opened: {text}; {advice}"
+    if isinstance(error, ssl.SSLCertVerificationError):
+        advice = "check GARANT_SUPPORT_IMAP_HOST, or name its authority in GARANT_SUPPORT_IMAP_CA_FILE"
+        return f"the certificate of {server} is not trusted: {text}; {advice}"
+    if isinstance(error, ssl.SSLError):
+        return f"there is no TLS with {server}: {text}; check GARANT_SUPPORT_IMAP_PORT and _TLS"
+    return f"the mail server {server} is unavailable: {text}"

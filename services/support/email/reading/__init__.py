@@ -1,0 +1,1 @@
+"""What an email says, who sent it, and which thread it belongs to."""

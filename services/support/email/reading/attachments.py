@@ -1,0 +1,124 @@
+"""Find the attachments of an email, and decode one of them, whatever its sender made of it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import islice
+from urllib.parse import quote, unquote
+
+from fastapi import Response
+from msgspec.structs import replace
+
+from services.support.email.reading.mime_parts import Part, content_parameters, iterate_parts, parse_headers
+from services.support.email.reading.pasted_files import PastedFile, find_pasted_files
+from services.support.email.reading.text_formats import read_signed_content
+from services.support.email.writing.compose_email import LOGO_DOMAIN, AttachedFile
+from shared.contracts.support.inbox import Attachment
+from shared.errors import NotFound
+from shared.user_input.encoded_words import decode_words, sanitize_header
+
+_NAME_LENGTH = 150
+_FILES_MOST = 1_000
+_SIGNATURES_MOST = 3
+_OPENED_MOST = 50_000_000
+"""How many bytes of an email's parts are copied to look for files in them. Other parts stay whole files."""
+_CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
+
+
+def list_attachments(raw: bytes) -> list[Attachment]:
+    """The attachments of an email, in order."""
+    return [
+        Attachment(number=number, name=_file_name(part), kind=part.kind, size=_estimate_size(part))
+        for number, (_, part) in _find_attachments(raw)
+    ]
+
+
+def count_attachments(raw: bytes) -> int:
+    """How many attachments an email has."""
+    return sum(1 for _ in _find_attachments(raw))
+
+
+def read_attachment(raw: bytes, number: int) -> bytes:
+    """The content of the attachment with this number. Raises NotFound."""
+    for found, (source, part) in _find_attachments(raw):
+        if found == number:
+            return _decode(source, part)
+    raise NotFound(f"the email has no attachment {number}")
+
+
+def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
+    """All attachments of an email, to send them on."""
+    return tuple(
+        AttachedFile(_file_name(part), _decode(source, part)) for _, (source, part) in _find_attachments(raw)
+    )
+
+
+def download_attachment(raw: bytes, number: int) -> Response:
+    """The attachment with this number as a download. Raises NotFound."""
+    content = read_attachment(raw, number)
+    return make_download(list_attachments(raw)[number - 1], content)
+
+
+def make_download(attachment: Attachment, content: bytes) -> Response:
+    """A response that browsers store: nobody has checked the file, so none should show it as a page."""
+    name = quote(attachment.name or f"file-{attachment.number}", safe="")
+    headers = {
+        "Content-Disposition": f"attachment; filename*=utf-8''{name}",
+        "X-Content-Type-Options": "nosniff",
+    }
+    return Response(content, headers=headers, media_type=attachment.kind)
+
+
+def _find_attachments(raw: bytes) -> Iterator[tuple[int, tuple[bytes, Part]]]:
+    return enumerate(islice(_find_files(raw), _FILES_MOST), 1)
+
+
+def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
+    """Each file, with the bytes that it is a part of. Every part that is not text is one, whether or not we
+    can open it. Files inside other parts come last, so that links to the outer ones keep their numbers."""
+    sources, room, seen = [raw], _OPENED_MOST, set[bytes]()
+    for source in sources:
+        parts = list(iterate_parts(source, *parse_headers(source)))
+        yield from ((source, part) for part in parts if part.attached and not _is_our_logo(part))
+        for part in parts:
+            length, is_page = part.end - part.start, part.kind == "text/html" and not part.attached
+            if is_page and length > room:
+                yield source, replace(part, parameters={"name": "message.html"})
+            elif is_page:
+                room -= length
+                page, charset = _decode(source, part), part.parameters.get("charset", "")
+                yield from ((page, file) for file in find_pasted_files(page, charset, seen))
+            elif part.is_smime and length <= room and len(sources) <= _SIGNATURES_MOST:
+                room -= length
+                sources.append(read_signed_content(_decode(source, part)))
+
+
+def _is_our_logo(part: Part) -> bool:
+    return LOGO_DOMAIN in (part.headers.first("content-id") or "")
+
+
+def _decode(raw: bytes, part: Part) -> bytes:
+    return part.decoded(raw, part.end - part.start)
+
+
+def _estimate_size(part: Part) -> int:
+    """Without decoding it. A line of base64 has 78 bytes for 57."""
+    if isinstance(part, PastedFile):
+        return part.size
+    length = part.end - part.start
+    is_base64 = (part.headers.first("content-transfer-encoding") or "").lower() == "base64"
+    return length * 57 // 78 if is_base64 else length
+
+
+def _file_name(part: Part) -> str:
+    """What the sender wrote, without control characters and folders."""
+    disposition = (part.headers.first("content-disposition") or "")[:2_000]
+    written = content_parameters(disposition).get("filename") or part.parameters.get("name", "")
+    if encoded := _CHARSET_AND_LANGUAGE.match(written):  # RFC 2231: utf-8'de'Bericht%20M%C3%A4rz.pdf
+        try:
+            written = unquote(written[encoded.end() :], encoded[1] or "utf-8", "replace")
+        except LookupError:
+            written = written[encoded.end() :]
+    name = sanitize_header(decode_words(written), _NAME_LENGTH)
+    return re.split(r"[/\\]", name)[-1].strip(". ")

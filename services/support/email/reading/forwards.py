@@ -1,0 +1,77 @@
+"""Recognise an email that passes another one on, in whatever language and mail program."""
+
+from __future__ import annotations
+
+import re
+
+from services.support.email.reading.address_headers import parse_address
+from services.support.email.reading.mime_parts import iterate_parts, parse_headers
+from services.support.email.reading.threads import FORWARD_PREFIXES, subject_prefixes
+
+_HEADERS = ("x-forwarded-message-id", "resent-from", "resent-to", "resent-date", "resent-message-id")
+_IN_BRACKETS = re.compile(r"^\s*\[fwd?:|\(fwd\)", re.IGNORECASE)
+_MARKER = re.compile(
+    r"forwarded|weitergeleitet|transféré|réexpédié|inoltrat|reenviad|encaminhad|doorgestuurd|vidarebefordra"
+    r"|videresend|välitetty|przekaz|přeposl|prepos|továbbított|redirecționat|prosli?jeđen|iletilen"
+    r"|пересыла|пересла|перенаправ|转发|轉寄|転送|전달",
+    re.IGNORECASE,
+)
+_FROM = re.compile(
+    r"[>\s*]*(?:from|von|de|da|van|från|fra|od|lähettäjä|feladó|de la|kimden|šalje|от|від|від кого|发件人"
+    r"|寄件者|差出人|送信元|mittente|nadawca|отправитель|expeditorul|saatja|gönderen)[\s*]*[:\uff1a](.*)",
+    re.IGNORECASE,
+)
+_ADDRESS = re.compile(r"[\w.%+=-]{1,64}@[\w-]+(?:\.[\w-]+)+")
+_WROTE = re.compile(r"\d.*<([^<>\s]+@[^<>\s]+)>[^<>]*:\s*$")
+"""Outlook for Mac begins a forward as it does a reply: "On 3.11.2026, Anna <anna@demo.example> wrote:"."""
+_ATTRIBUTION = re.compile(r"(?:\d:\d\d|\d{4}|@|wrote|schrieb|écrit|scritto).*:$", re.IGNORECASE)
+"""The line above the quote in a reply, or its end where a mail program has broken it."""
+_LINES_READ = 500
+
+
+def is_forward(raw: bytes, subject: str, text: str, ticket_subject: str = "") -> bool:
+    """Whether the email forwards or redirects another, or answers one that did.
+
+    The customer's email may itself have been a forward (`ticket_subject`): then "Re: Fwd:" is a plain reply.
+    """
+    prefixes = subject_prefixes(subject)
+    if not FORWARD_PREFIXES.isdisjoint(subject_prefixes(ticket_subject)):
+        prefixes = prefixes[:1]
+    if not FORWARD_PREFIXES.isdisjoint(prefixes):
+        return True
+    if len(_IN_BRACKETS.findall(subject)) > len(_IN_BRACKETS.findall(ticket_subject)):
+        return True
+    headers, body = parse_headers(raw)
+    if any(headers.first(name) is not None for name in _HEADERS):
+        return True
+    if any(part.kind.startswith("message/") for part in iterate_parts(raw, headers, body)):
+        return True
+    return _announces_forward(text)
+
+
+def find_forwarded_sender(text: str) -> str | None:
+    """The address, in lower case, of the first email that a text repeats. Anybody can write such a text."""
+    for line in text.split("\n")[:_LINES_READ]:
+        if (found := _FROM.match(line[:300])) and (addresses := _ADDRESS.findall(found[1])):
+            return parse_address(addresses[-1].lower())
+        if found := _WROTE.search(line[:300]):
+            return parse_address(found[1].lower())
+    return None
+
+
+def _announces_forward(text: str) -> bool:
+    """Whether a line such as "--- Forwarded message ---" stands right above the first email that the text
+    repeats. One further down is a part of what is quoted."""
+    above = ""
+    for line in text.split("\n")[:_LINES_READ]:
+        line = line[:300].strip()
+        if line.startswith(">") and _ATTRIBUTION.search(above) and not _MARKER.search(above):
+            return False
+        if _FROM.match(line):
+            return len(above) < 80 and bool(_MARKER.search(above))
+        if line.startswith("--") and line.endswith("--") and _MARKER.search(line):
+            return True
+        if line.startswith(">") and line.strip("> ") and not _MARKER.search(line):
+            return False
+        above = line if line.strip("> ") else above
+    return False

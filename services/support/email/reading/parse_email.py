@@ -1,0 +1,139 @@
+"""Parse emails that come in, tolerantly: any bytes give a `ParsedEmail`, and nothing in it is trusted."""
+
+from __future__ import annotations
+
+import re
+from hashlib import sha256
+
+from msgspec import Struct
+
+from services.support.email.reading.address_headers import (
+    parse_recipients,
+    parse_reply_to,
+    parse_return_path,
+    parse_sender,
+)
+from services.support.email.reading.attachments import count_attachments
+from services.support.email.reading.automatic_email import (
+    AutomaticKind,
+    detect_automatic_email,
+    is_reply_unwanted,
+)
+from services.support.email.reading.body_text import find_body_text
+from services.support.email.reading.mime_parts import Headers, parse_headers
+from services.support.email.reading.reactions import is_reaction
+from services.support.email.writing.compose_email import find_message_ids, has_own_form
+from shared.user_input.encoded_words import decode_words, sanitize_header
+
+_UNREADABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+_STEP = 1_048_576
+
+
+class ParsedEmail(Struct, frozen=True):
+    """What an email claims. All texts are valid UTF-8 without NUL.
+
+    - `sender`: the address in From; None without exactly one valid address.
+    - `return_path`: None if unknown, "" for the null path `<>`.
+    - `references`: the Message-IDs in References and In-Reply-To, at most 100.
+    - `recipients`: the first 50 addresses in To and Cc.
+    - `automatic`: the kind of machine that wrote it, None if it was probably a person; `automatic_because`
+      names the header that shows it.
+    - `reply_unwanted`: no machine may answer it, although a person may have written it.
+    - `own`: its Message-ID has the form of ours; anybody can forge that.
+    - `content_digest`: equal for two delivered copies of one email.
+    - `unreadable`: nothing could be made of its bytes.
+    - `reply_to`: the addresses in Reply-To, in lower case.
+    - `is_reaction`: it is an emoji reaction to another email.
+    """
+
+    content_digest: str
+    message_id: str | None = None
+    sender: str | None = None
+    sender_name: str = ""
+    return_path: str | None = None
+    subject: str = ""
+    references: tuple[str, ...] = ()
+    recipients: tuple[str, ...] = ()
+    text: str = ""
+    attachments: int = 0
+    automatic: AutomaticKind | None = None
+    automatic_because: str = ""
+    reply_unwanted: bool = True
+    own: bool = False
+    unreadable: bool = False
+    reply_to: tuple[str, ...] = ()
+    is_reaction: bool = False
+
+
+def parse_email(
+    raw: bytes, *, own_domain: str = "", body_bytes: int = 262_144, headers: Headers | None = None
+) -> ParsedEmail:
+    """Parse any bytes; never raises. `text` is plain text of at most `body_bytes` bytes of UTF-8. `headers`
+    are read in place of the email's own."""
+    try:
+        return _parse(raw, own_domain, body_bytes, headers)
+    except Exception:  # no known email does this, but one that nobody foresaw must not stop those after it
+        return ParsedEmail(sha256(raw).hexdigest(), unreadable=True)
+
+
+def _parse(raw: bytes, own_domain: str, body_bytes: int, headers: Headers | None) -> ParsedEmail:
+    delivered, body = parse_headers(raw)
+    headers = headers or delivered
+    name, sender = parse_sender(headers)
+    return_path = parse_return_path(headers)
+    machine = detect_automatic_email(headers, sender, return_path)
+    # What a bounce returns is our own email, whose words must not be taken for the mail server's.
+    is_report = machine is not None and machine[0] in ("bounce", "report")
+    message_id = next(iter(find_message_ids((headers.first("message-id") or "")[:2_000])), None)
+    text = _clean_text(find_body_text(raw, headers, body, body_bytes, with_emails=not is_report), body_bytes)
+    return ParsedEmail(
+        content_digest=_digest_content(raw, delivered, body),
+        message_id=message_id,
+        sender=sender,
+        sender_name=name,
+        return_path=return_path,
+        subject=sanitize_header(decode_words((headers.first("subject") or "")[:8_192])),
+        references=_references(headers),
+        recipients=parse_recipients(headers),
+        text=text,
+        attachments=count_attachments(raw),
+        automatic=machine[0] if machine else None,
+        automatic_because=machine[1] if machine else "",
+        reply_unwanted=machine is not None or is_reply_unwanted(headers),
+        own=message_id is not None and has_own_form(message_id, own_domain),
+        reply_to=parse_reply_to(headers)[1],
+        is_reaction=is_reaction(raw, headers, body, text),
+    )
+
+
+def _references(headers: Headers) -> tuple[str, ...]:
+    ids: list[str] = []
+    for name in ("references", "in-reply-to"):
+        for value in headers.all(name)[:5]:
+            ids += find_message_ids(value[:65_536]) + find_message_ids(value[65_536:][-65_536:])
+    ids = list(dict.fromkeys(ids))
+    return tuple(ids if len(ids) <= 100 else [*ids[:10], *ids[-90:]])
+
+
+def _clean_text(text: str, most: int) -> str:
+    text = _UNREADABLE.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))
+    return text.encode("utf-8", "replace")[:most].decode("utf-8", "ignore").strip("\n")
+
+
+def _digest_content(raw: bytes, headers: Headers, body: int) -> str:
+    """SHA-256 (hex) of Message-ID, From, Date, Subject and body, without what mail servers change: blanks in
+    headers, the kind of line ends, and those at the end of the body."""
+    digest = sha256()
+    for wanted in ("message-id", "from", "date", "subject"):
+        values = [b" ".join(value.split()) for name, value in headers.fields if name == wanted]
+        digest.update(wanted.encode() + b"\n" + b"\n".join(values) + b"\n\n")
+    end = len(raw)
+    while end > body and raw[end - 1] in b"\r\n":
+        end -= 1
+    while body < end:
+        stop = min(end, body + _STEP)
+        if stop < end and raw[stop - 1] == 13 and stop - 1 > body:
+            stop -= 1  # a line end is not cut in two
+        digest.update(raw[body:stop].replace(b"\r\n", b"\n"))
+        body = stop
+    return digest.hexdigest()

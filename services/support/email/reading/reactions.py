@@ -1,0 +1,36 @@
+"""Recognise the emails that mail programs send when somebody reacts to an email with an emoji."""
+
+from __future__ import annotations
+
+import re
+
+from services.support.email.reading.mime_parts import Headers, Part, iterate_parts
+
+_GMAIL = "text/vnd.google.email-reaction+json"
+_OUTLOOK = re.compile(
+    r"\s*+(?:\[(?:like|heart|celebrate|laugh|surprised|sad|0)\]|[\[<]https://\S+/assets/reaction/\S+)"
+    r"\s*+[^\n]{1,200}:\s*+(?:(?P<rule>_{10})|\w+\s?:.*@|\Z)"
+)
+"""Outlook sets no header. Its text is the name of a picture ("0" takes a reaction back), one line in the
+sender's language, and the quoted email."""
+_OUTLOOK_PICTURE = b"cdn.office.net/assets/reaction/"
+_SEARCHED_BYTES = 20_000
+
+
+def is_reaction(raw: bytes, headers: Headers, body: int, text: str) -> bool:
+    """Whether the email, whose text is `text`, is a reaction and nothing more."""
+    parts = list(iterate_parts(raw, headers, body))
+    if not parts or any(part.is_marked_as_attachment for part in parts):
+        return False
+    if any(part.kind == _GMAIL for part in parts) or all(map(_is_marked_as_reaction, parts)):
+        return True
+    found = _OUTLOOK.match(text[:1_000])
+    if found is None or not (headers.first("in-reply-to") or headers.first("references")):
+        return False
+    pages = (part.decoded(raw, _SEARCHED_BYTES) for part in parts if part.kind == "text/html")
+    return bool(found["rule"]) or any(_OUTLOOK_PICTURE in page for page in pages)
+
+
+def _is_marked_as_reaction(part: Part) -> bool:
+    """Whether the part is a reaction by RFC 9078, which allows a written reply in another part."""
+    return (part.headers.first("content-disposition") or "").lower().startswith("reaction")

@@ -1,0 +1,51 @@
+"""The severity that a customer gives a ticket: `[down]` in front of the subject, or an email to
+support+down@."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterable
+from typing import get_args
+
+from services.support.email.reading.threads import strip_subject
+from services.support.email.writing.translations import severity_keywords, severity_names
+from shared.events import Severity
+from shared.locales.locale import LANGUAGES
+
+SEVERITIES: tuple[Severity, ...] = get_args(Severity)
+
+_BRACKETED = re.compile(r"\s*\[([^\[\]]{1,40})\]")
+
+
+def _plain(text: str) -> str:
+    """Without accents, case and repeated spaces: people write MODERE."""
+    bare = unicodedata.normalize("NFKD", text.casefold())
+    return " ".join("".join(one for one in bare if not unicodedata.combining(one)).split())
+
+
+_WORDS: dict[str, Severity] = {
+    _plain(word): severity
+    for severity in SEVERITIES
+    for language in LANGUAGES
+    for word in (severity, severity_keywords(language)[severity], severity_names(language)[severity])
+}
+
+
+def parse_severity(subject: str, recipients: Iterable[str], our_address: str) -> Severity | None:
+    """The severity that an email names, None if it names none: the first of the words in brackets in front
+    of the subject that is one, else the part behind the + of our own address."""
+    text, at = strip_subject(subject), 0
+    while found := _BRACKETED.match(text, at):
+        if (severity := _WORDS.get(_plain(found[1]))) is not None:
+            return severity
+        at = found.end()
+    details = [_plain(plus_detail(one, our_address) or "") for one in recipients]
+    return next((_WORDS[detail] for detail in details if detail in _WORDS), None)
+
+
+def plus_detail(address: str, our_address: str) -> str | None:
+    """The part behind the + if `address` is our own, empty if there is none; None for another address."""
+    local, _, domain = address.lower().rpartition("@")
+    name, _, detail = local.partition("+")
+    return detail if f"{name}@{domain}" == our_address.lower() else None

@@ -1,0 +1,105 @@
+"""Which ticket an email is about: the ticket's id in its subject, and the Message-IDs that it refers to.
+
+Neither proves anything: `classify_email` decides who may join a ticket.
+"""
+
+from __future__ import annotations
+
+import re
+from hashlib import sha256
+
+from sqlalchemy import Connection, select
+
+from services.support.email.reading.parse_email import ParsedEmail
+from services.support.tables import ticket_message_ids
+from shared.database import insert_missing
+
+_TICKET_ID = re.compile(r"\[\s*(T-\d{6,12})\s*\]", re.IGNORECASE)
+FORWARD_PREFIXES = frozenset(
+    {
+        *("fw", "fwd", "wg", "wtr", "tr", "i", "inoltro", "rv", "reenv", "enc", "doorst", "vb", "vl", "vs"),
+        "videresend",
+        *("pd", "fs", "trs", "ilt", "továbbítás", "redir", "πρθ", "пересл", "转发", "轉寄", "転送", "전달"),
+        *("הועבר", "إعادة توجيه"),
+    }
+)
+"""What mail programs put before the subject of a forward. "VS" is one in Norway and a reply in Finland."""
+_REPLY_PREFIXES = (
+    "re",
+    "aw",
+    "antw",
+    "rif",
+    "r",
+    "sv",
+    "res",
+    "odp",
+    "ynt",
+    "vá",
+    "回复",
+    "答复",
+    "回覆",
+    "返信",
+)
+_PREFIX = rf"({'|'.join(sorted({*FORWARD_PREFIXES, *_REPLY_PREFIXES}))})\.?(?:\[\d+\])?\s*[:\uff1a]\s*"
+_REPLY_PREFIX = re.compile(rf"^\s*(?:{_PREFIX})+", re.IGNORECASE)
+_PREFIX_OR_TAG = re.compile(rf"{_PREFIX}|(?:\[[^\]]*\]|\*+[^*]*\*+|ext(?:ernal|ern)?\s*:)\s*", re.IGNORECASE)
+_SUBJECT_LENGTH = 200
+
+
+def referenced_ticket_ids(connection: Connection, parsed: ParsedEmail) -> list[str]:
+    """The tickets that an email refers to, the likeliest first: those in its subject, then those of the
+    emails that it answers, the latest first."""
+    tickets = ticket_ids_in(parsed.subject)
+    if digests := [message_id_digest(one) for one in reversed(parsed.references)]:
+        rows = connection.execute(select(ticket_message_ids).where(ticket_message_ids.c.digest.in_(digests)))
+        by_digest = {row.digest: row.ticket for row in rows}
+        tickets += [by_digest[digest] for digest in digests if digest in by_digest]
+    return list(dict.fromkeys(tickets))
+
+
+def find_linked_ticket(connection: Connection, message_id: str) -> str | None:
+    """The ticket that an email belongs to."""
+    query = select(ticket_message_ids.c.ticket).where(
+        ticket_message_ids.c.digest == message_id_digest(message_id)
+    )
+    return connection.execute(query).scalar_one_or_none()
+
+
+def link_message(connection: Connection, message_id: str, ticket: str) -> None:
+    """Remember that an email belongs to a ticket, so that replies to it do, too. The first link stays."""
+    insert_missing(
+        connection, ticket_message_ids, [{"digest": message_id_digest(message_id), "ticket": ticket}]
+    )
+
+
+def ticket_ids_in(subject: str) -> list[str]:
+    """The ids of tickets in a subject, the last one first: replies put theirs at the end."""
+    return list(dict.fromkeys(found.upper() for found in reversed(_TICKET_ID.findall(subject))))
+
+
+def message_id_digest(message_id: str) -> str:
+    """What is stored of a Message-ID: enough for a reply to find its ticket, and nothing about anybody."""
+    return sha256(message_id.encode("utf-8", "surrogatepass")).hexdigest()
+
+
+def strip_subject(subject: str) -> str:
+    """A subject without "Re:", "AW:", "TR:", "RIF:" and the like, and without ids of tickets."""
+    text = " ".join(_TICKET_ID.sub(" ", subject).split())
+    return _REPLY_PREFIX.sub("", text).strip()
+
+
+def subject_prefixes(subject: str) -> list[str]:
+    """The "re", "fwd" and the like before a subject in lower case, the newest first. Tags such as "[EXT]" may
+    stand between them."""
+    prefixes, at = [], 0
+    subject = subject.replace("İ", "I").strip()
+    while found := _PREFIX_OR_TAG.match(subject, at):
+        prefixes += [found[1].lower()] if found[1] else []
+        at = found.end()
+    return prefixes
+
+
+def reply_subject(ticket: str, subject: str) -> str:
+    """The subject of an email about a ticket: "Re: ... [T-000017]"."""
+    text = strip_subject(subject)
+    return f"Re: {text[:_SUBJECT_LENGTH]} [{ticket}]" if text else f"[{ticket}]"

@@ -1,0 +1,182 @@
+"""Deliver the emails in the outbox: each at least once, and always with the same Message-ID.
+
+An email stays `waiting` until the relay's answer is stored. If this process dies in between, the email is
+sent again: its recipient may get it twice, but never not at all.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Callable, Sequence
+
+import structlog
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import Connection, Engine, update
+
+from services.support.email.reading.threads import link_message
+from services.support.email.sending.outbox import DueEmail, record_result, select_due_emails
+from services.support.email.sending.sending_limits import NO_LIMITS, SendingLimits
+from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
+from services.support.email.sending.smtp_session import SmtpRelay
+from services.support.mail_servers.refresh_tokens import keep_refresh_token
+from services.support.tables import outgoing_emails
+from shared.database import SENDING, Clock, WriteWatch
+from shared.database.leader_election import Leadership, leadership
+from shared.runtime.failpoints import failpoint
+from shared.time import Instant
+
+log = structlog.get_logger()
+
+_GRACE_S = 8.0
+"""How long answers of the relay are waited for when the service stops."""
+_LONGEST_PAUSE_S = 60.0
+_SENDER = re.compile(r"\b5\.7\.\d|send ?as(\b|Denied)|sender", re.IGNORECASE)
+"""How relays name the sender as the reason; Microsoft 365 does so only after it has the whole email."""
+
+SentEmail = tuple[DueEmail, SmtpResult]
+"""An email as it was sent, and what the relay answered."""
+Sending = dict[asyncio.Task[SentEmail], tuple[str, SmtpConnection]]
+"""The ids of the emails that are on their way to the relay, and the connections that they use."""
+
+
+class DeliveryOptions(Struct, frozen=True):
+    """How emails go out.
+
+    `return_address` is where bounces come. If `own_return_address` is given, each email has one of its own
+    instead: the `*` in it stands for the part that differs.
+    """
+
+    return_address: str
+    own_return_address: str = ""
+    poll_s: float = 1.0
+    connections: int = 4
+    limits: SendingLimits = NO_LIMITS
+
+
+async def deliver_emails(
+    engine: Engine,
+    relay: SmtpRelay,
+    options: DeliveryOptions,
+    clock: Clock,
+    progress: Callable[[], None] = lambda: None,
+) -> None:
+    """Deliver emails until cancelled; of several instances on one PostgreSQL database one does.
+
+    `progress` is called in each round, for the liveness check. Raises what the database raises.
+    """
+    relay = replace(relay, tokens=keep_refresh_token(relay.tokens, engine))
+    async with leadership(engine, SENDING, options.poll_s, progress) as leader:
+        connections = [SmtpConnection(relay) for _ in range(options.connections)]
+        sending: Sending = {}
+        try:
+            await _deliver(leader, WriteWatch(engine), connections, sending, options, clock, progress)
+        finally:
+            if sending:
+                await asyncio.wait(sending, timeout=_GRACE_S)
+            with contextlib.suppress(Exception):  # the reason for the end is on its way already
+                await _record_results(leader, _take_results(sending, []), clock)
+            for task in sending:
+                task.cancel()
+            await asyncio.wait([asyncio.create_task(one.close()) for one in connections], timeout=2)
+
+
+async def _deliver(
+    leader: Leadership,
+    writes: WriteWatch,
+    connections: Sequence[SmtpConnection],
+    sending: Sending,
+    options: DeliveryOptions,
+    clock: Clock,
+    progress: Callable[[], None],
+) -> None:
+    loop, idle = asyncio.get_running_loop(), list(connections)
+    failures, retry_at = 0, 0.0
+    while True:
+        results = _take_results(sending, idle)
+        await _record_results(leader, results, clock)
+        unavailable = [result for _, result in results if _is_relay_unavailable(result)]
+        if unavailable and loop.time() >= retry_at:
+            pause = min(_LONGEST_PAUSE_S, 2.0**failures)
+            failures, retry_at = failures + 1, loop.time() + pause
+            log.warning("email.relay_unavailable", reason=unavailable[0].text, retry_in_s=pause)
+        elif len(results) > len(unavailable):
+            failures, retry_at = 0, 0.0
+        if loop.time() < retry_at:
+            limit = 0
+        elif failures:
+            limit = 0 if sending else 1  # one email tries whether the relay is back
+        else:
+            limit = len(idle)
+        if limit:
+            in_progress = [email for email, _ in sending.values()]
+            # One connection stays free of bulk email, which a relay may take minutes to accept.
+            bulk_limit = max(1, len(connections) - 1) - len(sending)
+            due = await leader.run(select_due_emails, clock(), limit, in_progress, options.limits, bulk_limit)
+            for email in due:
+                connection = idle.pop()
+                sending[asyncio.create_task(_send(connection, email, options))] = (email.id, connection)
+        progress()
+        if sending:
+            await asyncio.wait(sending, timeout=options.poll_s, return_when=asyncio.FIRST_COMPLETED)
+        else:
+            await writes.wait(options.poll_s)
+
+
+def _take_results(sending: Sending, idle: list[SmtpConnection]) -> list[SentEmail]:
+    results = []
+    for task in [task for task in sending if task.done()]:
+        _, connection = sending.pop(task)
+        idle.append(connection)
+        results.append(task.result())
+    return results
+
+
+async def _record_results(leader: Leadership, results: Sequence[SentEmail], clock: Clock) -> None:
+    """Store each answer of the relay in a transaction of its own: one that changed several emails could wait
+    for a transaction that erases or cancels the same ones, and that one for it."""
+    for email, result in results:
+        await leader.run(_record_result, email, result, clock())
+        log.info("email.sent", email=email.id, result=type(result).__name__.lower())
+
+
+def _record_result(connection: Connection, email: DueEmail, result: SmtpResult, now: Instant) -> None:
+    record_result(connection, email, result, now)
+    if isinstance(result, Accepted) and result.message_id is not None:
+        _record_message_id(connection, email.id, result.message_id)
+    failpoint("email.recording")
+
+
+def _record_message_id(connection: Connection, email: str, message_id: str) -> None:
+    """Note the Message-ID that the relay gave an email in place of ours: replies and bounces quote it."""
+    c = outgoing_emails.c
+    renamed = update(outgoing_emails).where(c.id == email, c.message_id != message_id)
+    ticket = connection.execute(renamed.values(message_id=message_id).returning(c.ticket)).scalar()
+    if ticket is not None:
+        link_message(connection, message_id, ticket)
+
+
+async def _send(connection: SmtpConnection, email: DueEmail, options: DeliveryOptions) -> SentEmail:
+    """Send an email with its own return address or, if the relay refuses that, with the one that all
+    share."""
+    if options.own_return_address and email.return_token is not None:
+        return_address = options.own_return_address.replace("*", email.return_token)
+        result = await connection.send(return_address, email.recipient, email.data)
+        if not _is_sender_refused(result):
+            return email, result
+        log.warning("email.return_address_refused", email=email.id, reason=result.text)
+    result = await connection.send(options.return_address, email.recipient, email.data)
+    return replace(email, return_token=None), result
+
+
+def _is_relay_unavailable(result: SmtpResult) -> bool:
+    return isinstance(result, Deferred) and not result.relay_available
+
+
+def _is_sender_refused(result: SmtpResult) -> bool:
+    """Whether the relay refused the email for its return address, and would accept it from our plain one."""
+    if isinstance(result, Deferred):
+        return result.sender_refused
+    return isinstance(result, Refused) and bool(_SENDER.search(result.text))

@@ -1,0 +1,316 @@
+"""The outbox: every email that we send, from the transaction that causes it until its recipient has it.
+
+Whoever writes an email queues it here; `delivery.py` gives it to our mail relay. A bounce is recognised by
+the return address that each email has for itself (VERP): only its recipient's mail server has seen it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Any
+
+from msgspec import Struct
+from sqlalchemy import Connection, Row, case, select, update
+
+from services.support.email.reading.attachments import list_attachments
+from services.support.email.reading.parse_email import parse_email
+from services.support.email.sending.bounces import Bounce, new_return_token
+from services.support.email.sending.link_secrets import PURPOSE as SIGN_IN
+from services.support.email.sending.link_secrets import hide_link_secrets
+from services.support.email.sending.packed_emails import (
+    NO_DATA,
+    read_emails,
+    unpack_dependants,
+    unpack_emails,
+)
+from services.support.email.sending.sending_limits import (
+    BULK,
+    BULK_ORDER,
+    NO_LIMITS,
+    SendingLimits,
+    fit_into_budget,
+)
+from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpResult
+from services.support.email.writing.brand_email import brand_email
+from services.support.email.writing.compose_email import Email, compose_email
+from services.support.installation.profile.store import read_brand
+from services.support.tables import ERASED, outgoing_emails
+from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
+from shared.database import Clock, insert_missing
+from shared.errors import InvalidRequest, NotFound
+from shared.time import HOUR, MINUTE, SECOND, Instant
+
+UNDELIVERED: tuple[DeliveryState, ...] = ("refused", "bounced")
+"""The states of emails that staff have to look at."""
+
+TEXT_BYTES = 1_500_000
+"""The beginning of an email of ours that has all of its text, before its attachments."""
+
+GIVE_UP_MS = 5 * 24 * HOUR
+"""An email that the relay does not accept for so long counts as refused."""
+
+_HEAD_START_MS = {SIGN_IN: 24 * HOUR, "alert": 24 * HOUR}
+"""By purpose. These are needed in an outage, when many acknowledgements may be in the queue."""
+
+
+class DueEmail(Struct, frozen=True):
+    """An email that has to be given to the relay now. `return_token` is None if it goes out with the return
+    address that all emails share."""
+
+    id: str
+    recipient: str
+    data: bytes
+    return_token: str | None
+    attempts: int
+    deferred_at: int | None
+
+
+_columns = outgoing_emails.c
+
+
+def queue_email(
+    connection: Connection,
+    id: str,
+    purpose: str,
+    email: Email,
+    *,
+    ticket: str | None = None,
+    contact: str | None = None,
+    account: str | None = None,
+    notification: str | None = None,
+) -> bool:
+    """Queue an email in the caller's transaction. Returns False, and changes nothing, if its id is there.
+
+    `id` names what the email is about and is always the same for the same thing
+    ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
+    notification that it belongs to, if any. Raises HeaderInjection, InvalidAddress.
+    """
+    row = {
+        "id": id,
+        "purpose": purpose,
+        "ticket": ticket,
+        "contact": contact,
+        "account": account,
+        "notification": notification,
+        "recipient": email.to,
+        "message_id": email.message_id,
+        "data": compose_email(brand_email(email, read_brand(connection))),
+        "state": "waiting",
+        "attempts": 0,
+        "created_at": email.date_ms,
+        "next_attempt_at": email.date_ms - _HEAD_START_MS.get(purpose, 0),
+        "return_token": new_return_token(),
+    }
+    return bool(insert_missing(connection, outgoing_emails, [row]))
+
+
+def get_email(connection: Connection, email: str) -> Row[Any]:
+    """The row of an email, with the whole email in `data`. Raises NotFound."""
+    rows = list(read_emails(connection, _columns.id == email))
+    if not rows:
+        raise NotFound(f"no email {email}; `garant outbox list` lists them")
+    return rows[0]
+
+
+def with_text(row: Row[Any]) -> EmailWithText:
+    """The email in a row from `get_email` or `read_emails`, with its text."""
+    parsed = parse_email(row.data[:TEXT_BYTES]) if row.data and row.purpose != SIGN_IN else None
+    values = {
+        **row._mapping,
+        "subject": parsed and parsed.subject,
+        "text": parsed and parsed.text,
+        "attachments": list_attachments(row.data) if row.data else [],
+    }
+    return EmailWithText.model_validate(values)
+
+
+def select_due_emails(
+    connection: Connection,
+    now: Instant,
+    limit: int,
+    in_progress: Collection[str],
+    limits: SendingLimits = NO_LIMITS,
+    bulk_limit: int | None = None,
+) -> list[DueEmail]:
+    """The next emails to give to the relay, without those that are `in_progress`. Bulk emails come last: as
+    far as `limits` allow, and only until `bulk_limit` emails are chosen in all."""
+    due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress))
+    chosen = [row.id for row in due if row.purpose not in BULK][:limit]
+    most = limit if bulk_limit is None else min(limit, bulk_limit)
+    for purposes in BULK_ORDER:
+        ids = [row.id for row in due if row.purpose in purposes][: max(0, most - len(chosen))]
+        chosen += ids[: fit_into_budget(connection, limits, now, purposes, len(ids), [*in_progress, *chosen])]
+    query = select(_columns.state, *(_columns[name] for name in DueEmail.__struct_fields__))
+    rows = connection.execute(query.where(_columns.id.in_(chosen)))
+    emails = [DueEmail(*row[1:]) for row in rows if row.state == "waiting"]  # not if it was erased meanwhile
+    return sorted(emails, key=lambda email: chosen.index(email.id))
+
+
+def _find_first_of_each_purpose(
+    connection: Connection, now: Instant, limit: int, in_progress: Collection[str]
+) -> Iterator[Row[Any, Any, Any]]:
+    """Time, id and purpose of the first due emails of each purpose. It steps through the index from one
+    purpose to the next, so that a long queue takes no longer than a short one."""
+    due = (
+        select(_columns.next_attempt_at, _columns.id, _columns.purpose)
+        .where(_columns.state == "waiting", _columns.next_attempt_at <= now, _columns.id.not_in(in_progress))
+        .order_by(_columns.purpose, _columns.next_attempt_at, _columns.id)
+        .limit(limit)
+    )
+    purpose = ""
+    while rows := connection.execute(due.where(_columns.purpose > purpose)).all():
+        purpose = rows[0].purpose
+        yield from (row for row in rows if row.purpose == purpose)
+
+
+def record_result(connection: Connection, email: DueEmail, result: SmtpResult, now: Instant) -> None:
+    """Store what the relay answered, and when to try again if that is necessary."""
+    changes: dict[str, object] = {
+        "reason": result.text,
+        "next_attempt_at": None,
+        "return_token": email.return_token,
+    }
+    states = ["waiting"]
+    match result:
+        case Accepted():
+            changes |= {"state": "accepted", "sent_at": now}
+            states.append("cancelled")  # too late: it was on its way already
+        case Refused(code, text):
+            changes |= {"state": "refused", "reason": f"{code} {text}"}
+        case Deferred(relay_available=False):
+            changes = {"reason": result.text}
+        case Deferred(code, text):
+            since = email.deferred_at or now
+            changes |= {"deferred_at": since, "reason": text if code is None else f"{code} {text}"}
+            if now - since >= GIVE_UP_MS:
+                changes |= {"state": "refused", "reason": f"given up after five days: {changes['reason']}"}
+            else:
+                first_wait = SECOND if code is None else MINUTE
+                changes["next_attempt_at"] = now + min(HOUR, first_wait << min(email.attempts, 12))
+    if not (isinstance(result, Deferred) and not result.relay_available):
+        changes["attempts"] = email.attempts + 1
+    # The answer may name the address of a recipient who was erased meanwhile.
+    changes["reason"] = case(
+        (_columns.recipient.is_(None), ERASED), else_=hide_link_secrets(str(changes["reason"]))
+    )
+    if "state" in changes and email.id.startswith(f"{SIGN_IN}/"):
+        changes["data"] = None
+    connection.execute(
+        update(outgoing_emails).where(_columns.id == email.id, _columns.state.in_(states)).values(**changes)
+    )
+
+
+def is_own_message(connection: Connection, message_id: str) -> bool:
+    """Whether we have sent an email with this Message-ID."""
+    row = connection.execute(select(_columns.id).where(_columns.message_id == message_id)).first()
+    return row is not None
+
+
+def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str | None:
+    """Store that an email came back, and return its id; None if the bounce is about none of ours.
+
+    The email's own return address proves which one it is. Only an email that went out without one is found by
+    the Message-ID that the bounce quotes: anybody could do that. A delay changes no state.
+    """
+    by_address = _columns.return_token.in_(bounce.tokens)
+    by_message_id = _columns.return_token.is_(None) & (_columns.message_id == bounce.message_id)
+    row = connection.execute(
+        select(_columns.id, _columns.state, _columns.recipient)
+        .where(by_address | by_message_id)
+        .limit(1)
+        .with_for_update()
+    ).one_or_none()
+    if row is None:
+        return None
+    report = hide_link_secrets(f"{bounce.status} {bounce.diagnostic}".strip())
+    changes: dict[str, object] = {"reason": report}
+    if not bounce.permanent:
+        changes = {"reason": f"delayed: {report}"}
+    elif row.state != "cancelled":
+        changes |= {"state": "bounced", "bounced_at": clock(), "next_attempt_at": None}
+    if row.recipient is None:
+        changes["reason"] = ERASED  # the report may name the address
+    connection.execute(update(outgoing_emails).where(_columns.id == row.id).values(**changes))
+    return str(row.id)
+
+
+def cancel_emails(connection: Connection, notification: str, reason: str) -> None:
+    """Do not send the notification's emails that our relay does not have yet."""
+    connection.execute(
+        update(outgoing_emails)
+        .where(_columns.notification == notification, _columns.state == "waiting")
+        .values(state="cancelled", next_attempt_at=None, reason=reason)
+    )
+
+
+def erase_recipient(connection: Connection, contact: str) -> int:
+    """Erase address and text of every email to the contact, and what was reported about it; return how many
+    there were. Those that wait are not sent."""
+    theirs = (_columns.contact == contact) & (_columns.data.is_not(None) | _columns.recipient.is_not(None))
+    unpack_dependants(connection, theirs)
+    connection.execute(
+        update(outgoing_emails)
+        .where(theirs, _columns.state == "waiting")
+        .values(state="cancelled", next_attempt_at=None)
+    )
+    erased = update(outgoing_emails).where(theirs).values(recipient=None, reason=ERASED, **NO_DATA)
+    return connection.execute(erased).rowcount
+
+
+def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
+    """Erase the text of the emails with statements to the accounts, whoever got them: a statement has the
+    customer's address, and the subjects of everybody's tickets. Those that wait are not sent."""
+    theirs = _columns.account.in_(accounts), _columns.purpose == "statement", _columns.data.is_not(None)
+    unpack_dependants(connection, *theirs)
+    connection.execute(
+        update(outgoing_emails)
+        .where(*theirs, _columns.state == "waiting")
+        .values(state="cancelled", next_attempt_at=None, reason=ERASED)
+    )
+    connection.execute(update(outgoing_emails).where(*theirs).values(NO_DATA))
+
+
+def resend_email(connection: Connection, email: str, clock: Clock) -> None:
+    """Send a refused or bounced email again, because staff say so. Raises NotFound, and InvalidRequest if it
+    is in another state, or if its text was erased."""
+    row = get_email(connection, email)
+    if row.state not in UNDELIVERED or row.data is None:
+        raise InvalidRequest(
+            f"email {email} is {row.state}; only a refused or bounced one can be sent again, and only if its "
+            "text was not erased"
+        )
+    unpack_emails(connection, _columns.id == email)
+    changes = {
+        "state": "waiting",
+        "next_attempt_at": clock(),
+        "reason": "sent again by staff",
+        "deferred_at": None,
+        "bounced_at": None,
+        "return_token": new_return_token(),  # a late report about the first one says nothing about this one
+    }
+    unchanged = (_columns.id == email) & (_columns.state == row.state)  # somebody may do the same just now
+    connection.execute(update(outgoing_emails).where(unchanged).values(**changes))
+
+
+def give_up_email(connection: Connection, email: str) -> None:
+    """Stop asking staff about a refused or bounced email. Raises NotFound, and InvalidRequest if it is in
+    another state."""
+    if (state := get_email(connection, email).state) not in UNDELIVERED:
+        raise InvalidRequest(f"email {email} is {state}, neither refused nor bounced")
+    connection.execute(update(outgoing_emails).where(_columns.id == email).values(state="cancelled"))
+
+
+def list_emails(
+    connection: Connection,
+    states: Sequence[DeliveryState] | None = None,
+    account: str | None = None,
+    limit: int = 100,
+) -> list[ListedEmail]:
+    """Emails in one of `states` and to one account, the newest first."""
+    query = select(*(_columns[name] for name in ListedEmail.model_fields))
+    if states is not None:
+        query = query.where(_columns.state.in_(states))
+    if account is not None:
+        query = query.where(_columns.account == account)
+    rows = connection.execute(query.order_by(_columns.created_at.desc(), _columns.id.desc()).limit(limit))
+    return [ListedEmail.model_validate(row, from_attributes=True) for row in rows]

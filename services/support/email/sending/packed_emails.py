@@ -1,0 +1,133 @@
+"""Packs the emails that were sent or cancelled, and reads them back byte for byte (ADR 35).
+
+Emails with the same purpose and language are a series. One of them is compressed by itself and is the base of
+the next ones, its dependants, which keep only how they differ from it. Before a base is erased or changed,
+they are unpacked; later they are packed again. Whoever packs or unpacks holds one lock, so that no email gets
+a base that is being erased.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import structlog
+from sqlalchemy import ColumnElement, Connection, Engine, Row, and_, func, select, text, update
+from sqlalchemy.engine import result_tuple
+from sqlalchemy.exc import DBAPIError
+from zstandard import ZstdError
+
+from services.support.email.sending.compress_email import compress_email, decompress_email
+from services.support.tables import TO_BE_PACKED, outgoing_emails
+from shared.database import lock_name, read_transaction, write_transaction
+
+log = structlog.get_logger()
+
+MOST_DEPENDANTS = 99
+"""Of one base. With more, bases take less room, and erasing one unpacks more."""
+NO_DATA = dict.fromkeys(("data", "packed", "base", "series"))
+"""The columns of an email whose text is erased."""
+_MOST_GROWTH = 15
+"""A base is also full once its dependants take so many times its size: soon, if the logo or layout is new."""
+_ROLLOUT_S = 600.0
+"""On PostgreSQL, instances of an earlier release may still run for a while, and cannot read packed emails."""
+_CHECK_EVERY_S = 10.0
+_LOCK = "packed emails"
+_LANGUAGE = re.compile(rb'<html lang=3D"([a-z]{2})')
+
+_c, _bases = outgoing_emails.c, outgoing_emails.alias("bases")
+_WITH_BASE = select(outgoing_emails, select(_bases.c.packed).where(_bases.c.id == _c.base).scalar_subquery())
+"""One statement, so that it sees an email and its base at the same instant."""
+_make_row = result_tuple(_c.keys())
+_NEXT = (
+    select(_c.id, _c.purpose, _c.data).where(text(TO_BE_PACKED)).order_by(_c.state, _c.purpose, _c.created_at)
+)
+
+
+def read_emails(connection: Connection, *which: ColumnElement[bool]) -> Iterator[Row[Any]]:
+    """Rows of `outgoing_emails`, the oldest first, with the whole email in `data` even if it is packed."""
+    query = _WITH_BASE.where(*which).order_by(_c.created_at, _c.id)
+    # Each may hold large files: never all of them in memory.
+    with connection.execute(query.execution_options(yield_per=2)) as rows:
+        for row in rows:
+            data = row.data if row.packed is None else decompress_email(row.packed, row[-1])
+            yield _make_row([data if one is _c.data else row._mapping[one] for one in _c])
+
+
+async def pack_emails(engine: Engine) -> None:
+    """Runs until it is cancelled, and works half of the time at most."""
+    if engine.dialect.name != "sqlite":
+        await asyncio.sleep(_ROLLOUT_S)
+    loop = asyncio.get_running_loop()
+    while True:
+        began = loop.time()
+        try:
+            is_busy = await asyncio.to_thread(pack_next_email, engine)
+        except (DBAPIError, ZstdError) as error:  # emails are safe as they are
+            log.warning("support.packing.waiting", kind=type(error).__name__)
+            is_busy = False
+        await asyncio.sleep(loop.time() - began if is_busy else _CHECK_EVERY_S)
+
+
+def pack_next_email(engine: Engine) -> bool:
+    """Packs one email. Returns False if there is none, or if somebody else changed it or its base meanwhile:
+    it is compressed outside any transaction, so that nobody waits for that."""
+    with read_transaction(engine) as connection:
+        if (email := connection.execute(_NEXT.limit(1)).first()) is None:
+            return False
+        language = _LANGUAGE.search(email.data)
+        series = f"{email.purpose}/{language[1].decode() if language else ''}"
+        last = connection.execute(select(_c.id, _c.packed).where(_c.series == series).limit(1)).first()
+        base_id, base = last if last and _has_room(connection, *last) else (None, None)
+    try:
+        packed = compress_email(email.data, base)
+    except ZstdError:  # a damaged base must not hold up all later emails
+        log.error("support.packing.damaged", email=base_id)
+        packed, base_id, base = compress_email(email.data), None, None
+    if decompress_email(packed, base) != email.data:
+        raise ZstdError("the email does not come back as it was")
+    as_read = [and_(_c.id == email.id, _c.data == email.data, text(TO_BE_PACKED))]
+    if last:
+        as_read.append(and_(_c.id == last.id, _c.packed == last.packed, _c.series == series))
+    with write_transaction(engine) as connection:
+        lock_name(connection, _LOCK)
+        for row in as_read:  # without waiting: whoever has locked a row may be waiting for our lock
+            if not connection.scalar(select(_c.id).where(row).with_for_update(skip_locked=True)):
+                return False
+        if last and not base:
+            connection.execute(update(outgoing_emails).where(_c.id == last.id).values(series=None))
+        values = {"data": b"", "packed": packed, "base": base_id, "series": None if base else series}
+        connection.execute(update(outgoing_emails).where(_c.id == email.id).values(values))
+    return True
+
+
+def _has_room(connection: Connection, base: str, packed: bytes) -> bool:
+    sizes = connection.scalars(select(func.length(_c.packed)).where(_c.base == base)).all()
+    return len(sizes) < MOST_DEPENDANTS and sum(sizes) < _MOST_GROWTH * len(packed)
+
+
+def unpack_emails(connection: Connection, *which: ColumnElement[bool]) -> None:
+    """Puts the emails back into `data`, where they can be changed and sent."""
+    lock_name(connection, _LOCK)
+    for id in _list_packed(connection, *which):  # once: a bounce may add to them meanwhile
+        unpack_dependants(connection, _c.id == id)
+        _unpack(connection, id)
+
+
+def unpack_dependants(connection: Connection, *which: ColumnElement[bool]) -> None:
+    """Unpacks the emails that need one of these as their base, so that these can be erased in the same
+    transaction. Call it before changing any of their rows."""
+    lock_name(connection, _LOCK)
+    for id in _list_packed(connection, _c.base.in_(select(_c.id).where(*which).correlate(None))):
+        _unpack(connection, id)
+
+
+def _list_packed(connection: Connection, *which: ColumnElement[bool]) -> Sequence[str]:
+    return connection.scalars(select(_c.id).where(_c.packed.is_not(None), *which)).all()
+
+
+def _unpack(connection: Connection, id: str) -> None:
+    (email,) = read_emails(connection, _c.id == id)
+    connection.execute(update(outgoing_emails).where(_c.id == id).values(NO_DATA | {"data": email.data}))

@@ -1,0 +1,1 @@
+"""Turns a template and its values into the bytes of an email."""

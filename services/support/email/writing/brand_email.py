@@ -1,0 +1,31 @@
+"""Gives an email the vendor's logo and colour."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from html import escape
+
+from msgspec.structs import replace
+
+from services.support.email.writing.compose_email import Email, logo_id
+from shared.contracts.support.profile import Brand
+from shared.profile.colours import readable_shade
+
+_TOP = '<div style="max-width:600px">'
+"""Where the content of `email.html` begins."""
+
+
+def brand_email(email: Email, brand: Brand) -> Email:
+    """The email with the logo, or else the company's name, above its HTML. The logo travels inside the email,
+    because mail programs block remote images."""
+    if email.html is None or not (brand.company or brand.png or brand.colour):
+        return email
+    html, logo, name = email.html, b64decode(brand.png), escape(brand.company)
+    mark = f"<strong>{name}</strong>"
+    if logo:  # Outlook ignores max-height, so the size comes from the PNG's header
+        width, height = int.from_bytes(logo[16:20]), int.from_bytes(logo[20:24])
+        mark = f'<img src="cid:{logo_id(logo)}" alt="{name}" width="{min(240, 48 * width // height + 1)}">'
+    if brand.colour:
+        html = html.replace("<a href=", f'<a style="color:{readable_shade(brand.colour)}" href=')
+    style = f"margin:0 0 20px 0;padding:0 0 12px 0;border-bottom:3px solid {brand.colour or '#dfe3e9'}"
+    return replace(email, html=html.replace(_TOP, f'{_TOP}\n<p style="{style}">{mark}</p>'), logo=logo)

@@ -1,0 +1,146 @@
+"""Render an email's template and values to a subject, plain text and HTML with the same words.
+
+A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings
+(`|= title`, or `|- title` below one), rows of a table (`| label | value`) and links. Values are one line each
+and never markup: they cannot add a block, a header or a tag.
+
+A template has the logic and no words. `t("quota.used")` is the text `used` in the table `[quota]` of the
+language's catalogue, `templates/LANGUAGE.toml`. The email's values and the keyword arguments of `t` fill in
+its placeholders.
+"""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from jinja2 import Environment, PackageLoader, StrictUndefined, UndefinedError
+from msgspec import Struct
+
+from services.support.email.writing.translations import email_locale
+from shared.locales.locale import Language, elide_articles
+from shared.user_input.encoded_words import sanitize_header
+
+_WIDTH = 72
+_LONGEST_LABEL = 32
+_LONGEST_SUBJECT = 200
+_LONGEST_VALUE = 300
+
+
+class RenderedEmail(Struct, frozen=True):
+    """What a person reads."""
+
+    subject: str
+    text: str
+    html: str
+
+
+class Block(Struct, frozen=True):
+    """A paragraph of lines, rows of a table, a link, or a heading with the sign that underlines it."""
+
+    lines: Sequence[str] = ()
+    rows: Sequence[tuple[str, str]] = ()
+    link: str = ""
+    heading: str = ""
+    underline: str = ""
+
+
+def _environment(*, autoescape: bool) -> Environment:
+    return Environment(
+        loader=PackageLoader("services.support.email"),
+        autoescape=autoescape,  # noqa: S701 - without it the result is plain text
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+
+
+_texts = _environment(autoescape=False)  # plain text; all of it is escaped where it becomes HTML
+_html = _environment(autoescape=True).get_template("email.html")
+
+
+def render_email(
+    template: str, language: Language, values: Mapping[str, Any], longest_value: int = _LONGEST_VALUE
+) -> RenderedEmail:
+    """Render the template ("quota") in `language`; a value is cut after `longest_value` characters.
+
+    Raises jinja2.UndefinedError if a value is missing.
+    """
+    source = _fill_template(template, language, _sanitize(values, longest_value))
+    source = elide_articles(source, language)
+    subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
+    subject = sanitize_header(subject.replace("\u00a0", " "), _LONGEST_SUBJECT)
+    blocks = [_parse_block(part) for part in parts]
+    text = "\n\n".join(_plain_text(block) for block in blocks) + "\n"
+    return RenderedEmail(subject, text, _html.render(language=language, subject=subject, blocks=blocks))
+
+
+def render_reply(text: str, language: Language, ticket: str, sender: str) -> RenderedEmail:
+    """Render what staff wrote, line by line, and below it who it is from. The subject is the ticket's."""
+    footer = _fill_template("reply", language, {"ticket": ticket, "sender": sender}).strip()
+    text = text.strip("\n") + f"\n\n--\n{footer}\n"
+    blocks = [Block(lines=part.split("\n")) for part in text.strip("\n").split("\n\n")]
+    return RenderedEmail(ticket, text, _html.render(language=language, subject=ticket, blocks=blocks))
+
+
+def _fill_template(template: str, language: Language, values: Mapping[str, Any]) -> str:
+    catalogue = email_locale(language).translations
+
+    def translate(key: str, /, **more: object) -> str:
+        table, name = key.split(".")
+        text = email_locale(language).spell(catalogue[table][name])
+        try:
+            return text.format_map({**values, **more})
+        except KeyError as missing:
+            raise UndefinedError(f"{missing} is undefined") from None
+
+    return _texts.get_template(f"{template}.txt").render(values, t=translate)
+
+
+def _sanitize(value: Any, longest: int) -> Any:
+    """The same values, each text on one line and without control characters."""
+    if isinstance(value, str):
+        parts = (sanitize_header(part, longest) for part in value.split("\u00a0"))
+        return "\u00a0".join(parts).replace("|", "¦")
+    if isinstance(value, Mapping):
+        return {name: _sanitize(one, longest) for name, one in value.items()}
+    if isinstance(value, list | tuple):
+        return [_sanitize(one, longest) for one in value]
+    return value
+
+
+def _parse_block(part: str) -> Block:
+    lines = [line.strip() for line in part.splitlines() if line.strip()]
+    if lines[0].startswith(("|=", "|-")):
+        return Block(heading=" ".join(lines)[2:].strip(), underline=lines[0][1])
+    if all(line.startswith("|") for line in lines):
+        rows = [line[1:].split("|", 1) for line in lines]
+        return Block(rows=[(label.strip(), value.strip()) for label, value in rows])
+    text = " ".join(lines)
+    return Block(link=text) if re.fullmatch(r"https?://\S+", text) else Block(lines=[text])
+
+
+def _plain_text(block: Block) -> str:
+    if block.rows:
+        width = min(max(len(label) for label, _ in block.rows), _LONGEST_LABEL) + 2
+        text = "\n".join(_plain_row(label + ":", value, width) for label, value in block.rows)
+    elif block.heading:
+        text = f"{_wrap(block.heading)}\n{block.underline * min(len(block.heading), _WIDTH)}"
+    else:
+        text = block.link or _wrap("\n".join(block.lines))
+    return text.replace("\u00a0", " ")
+
+
+def _plain_row(label: str, value: str, width: int) -> str:
+    """A label with its value beside it, or below it if the label is too long."""
+    if len(label) < width:
+        return _wrap(f"{label:<{width}}{value}", indent=width)
+    return f"{label}\n{_wrap(' ' * width + value, indent=width)}"
+
+
+def _wrap(text: str, indent: int = 0) -> str:
+    return textwrap.fill(
+        text, _WIDTH, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
+    )

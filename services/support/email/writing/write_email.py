@@ -1,0 +1,43 @@
+"""Write an email to one person, from our address."""
+
+from __future__ import annotations
+
+from services.support.email.writing.compose_email import AttachedFile, Email, make_message_id
+from services.support.email.writing.render_email import RenderedEmail
+from services.support.settings import SupportSettings
+from shared.contracts.support.contacts import Recipient
+from shared.user_input.encoded_words import sanitize_header
+
+AUTOMATIC_HEADERS = (("Auto-Submitted", "auto-generated"), ("X-Auto-Response-Suppress", "All"))
+"""Tell mail servers that no machine may answer."""
+
+
+def write_email(
+    settings: SupportSettings,
+    purpose: str,
+    key: str,
+    to: Recipient,
+    rendered: RenderedEmail,
+    now: int,
+    *,
+    sender_name: str = "",
+    references: tuple[str, ...] = (),
+    headers: tuple[tuple[str, str], ...] = AUTOMATIC_HEADERS,
+    attachments: tuple[AttachedFile, ...] = (),
+) -> Email:
+    """The email as it goes out at `now` (ms). Its Message-ID follows from `purpose` and `key`. It comes from
+    `sender_name`, by default the name of our support."""
+    return Email(
+        message_id=make_message_id(purpose, key, settings.id_domain()),
+        sender_name=sanitize_header(sender_name or settings.sender_name),
+        sender=settings.address,
+        to_name=sanitize_header(to.name, 100),
+        to=to.address,
+        subject=rendered.subject,
+        text=rendered.text,
+        html=rendered.html,
+        date_ms=now,
+        references=references,
+        headers=headers,
+        attachments=attachments,
+    )

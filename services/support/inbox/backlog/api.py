@@ -1,0 +1,53 @@
+"""The API's routes about the emails that were skipped when the mailbox was connected."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from fastapi import APIRouter
+from sqlalchemy import Engine, func, select, update
+
+from services.support.inbox.backlog.choose_emails import mailbox_name
+from services.support.inbox.backlog.tables import WAITING, mailbox_backlog
+from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
+from shared.calendar import day_start, local_date
+from shared.contracts.support.inbox import ImportedEmails, SkippedEmails
+from shared.contracts.support.requests.inbox import ImportEmails
+from shared.database import read_transaction, write_transaction
+
+
+def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
+    """The routes."""
+    routes, c = APIRouter(prefix="/skipped-emails", tags=["emails"]), mailbox_backlog.c
+    skipped = (c.mailbox == mailbox_name(settings)) & (c.state != WAITING)
+
+    @routes.get("")
+    def count() -> list[SkippedEmails]:
+        """How many emails from before the first connection were left in the mailbox, for each reason."""
+        oldest, newest = func.min(c.received_at), func.max(c.received_at)
+        query = select(c.state, func.count(), oldest, newest).where(skipped)
+        with read_transaction(engine) as connection:
+            day = partial(local_date, zone_name=local_zone(connection, settings))
+            rows = connection.execute(query.group_by(c.state).order_by(c.state))
+            return [
+                SkippedEmails(reason=reason, emails=emails, oldest=day(first), newest=day(last))
+                for reason, emails, first, last in rows
+            ]
+
+    @routes.post("/import")
+    def import_emails(body: ImportEmails) -> ImportedEmails:
+        """Have skipped emails ingested like new ones: they open tickets and are acknowledged, and their
+        deadlines run from when they were received."""
+        reasons = ["old", *["read"] * body.read, *["answered"] * body.answered]
+        with write_transaction(engine) as connection:
+            since = day_start(body.since, local_zone(connection, settings))
+            chosen = skipped & c.state.in_(reasons) & (c.received_at >= since)
+            if body.dry_run:
+                return ImportedEmails(
+                    emails=connection.execute(select(func.count()).where(chosen)).scalar_one()
+                )
+            asked = connection.execute(update(mailbox_backlog).where(chosen).values(state=WAITING))
+            return ImportedEmails(emails=asked.rowcount)
+
+    return routes

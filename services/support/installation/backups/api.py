@@ -1,0 +1,37 @@
+"""The routes for the last backup, and for the review after a restore."""
+
+from __future__ import annotations
+
+from fastapi import APIRouter, Response
+from sqlalchemy import Engine, delete
+
+from services.support.installation.backups.review import BACKED_UP_AT, read_review
+from services.support.tables import counters
+from shared.contracts.support.backups import BackupState
+from shared.database import Clock, read_transaction, upsert, write_transaction
+from shared.database.outbox_restore import read_counter
+
+
+def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["work list"])
+
+    @routes.get("/backups")
+    def show_backups() -> BackupState:
+        """The last backup, and what to review after a restore."""
+        with read_transaction(engine) as connection:
+            at = read_counter(connection, counters, BACKED_UP_AT)
+            return BackupState(backed_up_at=at or None, review=read_review(connection))
+
+    @routes.post("/backups", status_code=204, response_class=Response)
+    def report_backup() -> None:
+        """Record that a backup has just succeeded. Today warns once the last one is 36 hours old."""
+        with write_transaction(engine) as connection:
+            upsert(connection, counters, {"name": BACKED_UP_AT, "last": clock()})
+
+    @routes.delete("/backups/review", status_code=204, response_class=Response)
+    def confirm_review() -> None:
+        """Confirm that the changes since the dump were repeated. Sign-in links are emailed again."""
+        with write_transaction(engine) as connection:
+            connection.execute(delete(counters).where(counters.c.name.startswith("restore.")))
+
+    return routes

@@ -1,0 +1,49 @@
+"""The routes of the vendor's profile."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from hashlib import sha256
+
+from fastapi import APIRouter
+from sqlalchemy import Engine
+
+from services.support.installation.profile.store import read_brand, read_profile, update_profile
+from services.support.subscriptions.accepted_terms import fixed_zone
+from shared.contracts.support.profile import Brand, Profile
+from shared.contracts.support.requests.profile import ProfileChange
+from shared.database import read_transaction, write_transaction
+from shared.errors import Conflict
+
+
+def profile_routes(engine: Engine) -> APIRouter:
+    routes = APIRouter(prefix="/profile", tags=["people"])
+
+    @routes.get("")
+    def show() -> Profile:
+        """Your company's names, logo, colour and region."""
+        with read_transaction(engine) as connection:
+            return read_profile(connection)
+
+    @routes.get("/brand")
+    def show_brand() -> Brand:
+        """What pages, emails and PDFs show of it, with the logo itself."""
+        with read_transaction(engine) as connection:
+            return read_brand(connection)
+
+    @routes.patch("")
+    def update(body: ProfileChange) -> Profile:
+        """Change some fields. The other services follow without a restart."""
+        changes = body.model_dump(exclude_unset=True, exclude={"logo_file"})
+        if "logo_file" in body.model_fields_set:
+            from services.support.installation.profile.logo import encode_logo  # Pillow takes memory
+
+            png = body.logo_file and encode_logo(body.logo_file)
+            changes |= {"png": b64encode(png).decode(), "logo": sha256(png).hexdigest() if png else ""}
+        with write_transaction(engine) as connection:
+            if body.zone and (fixed := fixed_zone(connection)) not in (None, body.zone):
+                raise Conflict(f"your terms or subscriptions have fixed the time zone as {fixed}; keep it")
+            update_profile(connection, changes)
+            return read_profile(connection)
+
+    return routes

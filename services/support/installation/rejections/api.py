@@ -1,0 +1,37 @@
+"""The API's routes about events that were rejected or could not be read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from fastapi import APIRouter, Query
+from sqlalchemy import Engine
+
+from services.support.installation.rejections.store import list_rejections, resolve_rejections
+from shared.contracts.support.rejections import Rejection
+from shared.contracts.support.requests.rejections import RejectionNumbers, RejectionPage
+from shared.database import Clock, read_transaction, write_transaction
+from shared.web.paging import PAGED, CutPage
+
+
+def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(tags=["rejections"])
+
+    @routes.get("/rejections", responses=PAGED)
+    def show_rejections(page: Annotated[RejectionPage, Query()], cut: CutPage) -> Sequence[Rejection]:
+        """Events that the SLA service has rejected and records that a service could not read, each once, the
+        oldest first."""
+        with read_transaction(engine) as connection:
+            rows = list_rejections(connection, page.state, page.topic, page.after, page.limit + 1)
+        return cut(rows, page, lambda row: row.rejection)
+
+    @routes.post("/rejections/resolve")
+    def resolve(body: RejectionNumbers) -> list[Rejection]:
+        """Note that these were dealt with: they leave the console's Today and no longer alert. The events
+        stay without effect. Repeating it changes nothing."""
+        with write_transaction(engine) as connection:
+            return resolve_rejections(connection, body.rejections, clock())
+
+    return routes

@@ -1,0 +1,166 @@
+"""Follows `sla.rejected` and `dead.letters`, and stores each event that they report once.
+
+Every instance reads both, without a consumer group: they are small, and storing twice changes nothing. No
+trouble with them ends the service, since tickets and emails do not depend on them. A gauge tells of it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from hashlib import sha256
+
+import structlog
+from aiokafka import TopicPartition
+from sqlalchemy import Engine
+
+from services.support import metrics
+from services.support.installation.rejections.rejection import NewRejection, describe_rejection
+from services.support.installation.rejections.store import LastRecord, read_last_records, store_rejections
+from shared.clock import Clock
+from shared.events import EventRejected, JournalEntry, Source
+from shared.events.codec import Undecodable, decode_emitted_event, decode_entry
+from shared.kafka.cloudevents import DEAD_LETTER_REASON, origin_of
+from shared.kafka.permissions import permission_missing
+from shared.kafka.reconnect import Reconnector
+from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
+from shared.runtime.service_runner import KafkaConnection
+from shared.settings import KafkaSettings
+from shared.time import plausible_instant, seconds_since
+from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED
+
+log = structlog.get_logger()
+
+_CLIENT = "garant-support-rejections"
+_RETRY_S = 5.0
+_LOOKUP_WAIT_MS = 20
+"""What is looked up is there already, and other requests would wait behind a longer fetch."""
+_NEAR = 1_000
+"""Journal entries that are closer together are read in one go."""
+
+
+async def follow_rejections(connection: KafkaConnection, engine: Engine, clock: Clock) -> None:
+    """Runs until it is cancelled. Raises the errors of the database."""
+    await connection.connected.wait()
+    kafka, read_at = connection.kafka, clock()
+    reconnector = Reconnector(
+        kafka, _RETRY_S, lambda why: log.warning("support.rejections.unread", error=why)
+    )
+
+    def note_progress() -> None:
+        nonlocal read_at
+        read_at = clock()
+        reconnector.recovered()
+        metrics.REJECTIONS_UNREAD.set(0)
+
+    await reconnector.run(
+        lambda: _follow(kafka, engine, note_progress),
+        lambda _: metrics.REJECTIONS_UNREAD.set(seconds_since(read_at, clock())),
+    )
+
+
+async def _follow(kafka: KafkaSettings, engine: Engine, note_progress: Callable[[], None]) -> None:
+    topics = {kafka.topic(topic): topic.name for topic in (REJECTED, DEAD_LETTERS)}
+    async with follow_partitions(kafka, _CLIENT) as reader:
+        needed = [*topics, kafka.topic(JOURNAL)]
+        visible = await list_partitions(reader.consumer, needed)
+        if hidden := sorted(set(needed) - {one.topic for one in visible}):
+            raise permission_missing(kafka, f"read {', '.join(hidden)}, or there is no such topic")
+        known = await asyncio.to_thread(read_last_records, engine)
+        partitions = {TopicPartition(name, 0): known.get(topic) for name, topic in topics.items()}
+        reader.assign({one: await _find_start(reader, one, last) for one, last in partitions.items()})
+        ends = await reader.end_offsets()
+        while True:
+            if records := await reader.fetch(5_000, max_records=1_000):
+                found = [_read_dead_letter(one) for one in records if topics[one.topic] == DEAD_LETTERS.name]
+                if rejected := [one for one in records if topics[one.topic] == REJECTED.name]:
+                    found += await _read_rejected(kafka, rejected)
+                last_records = {topics[one.topic]: _identify(one) for one in records}
+                await asyncio.to_thread(store_rejections, engine, found, last_records)
+            if all(reader.positions[one] >= end for one, end in ends.items()):
+                note_progress()
+
+
+def _identify(record: KafkaRecord) -> LastRecord:
+    return LastRecord(record.offset, sha256(b"%d " % record.timestamp + (record.value or b"")).hexdigest())
+
+
+async def _find_start(reader: TopicReader, partition: TopicPartition, last: LastRecord | None) -> int:
+    """The offset behind the record that was stored last. Where the topic does not have that record, Kafka was
+    restored or replaced, and it is read from its beginning."""
+    first, end = await _read_bounds(reader, partition)
+    if last is not None and first <= last.offset < end:
+        there = [_identify(one) async for one in reader.read_range(partition, last.offset, last.offset + 1)]
+        if there == [last]:
+            return last.offset + 1
+    return first
+
+
+async def _read_bounds(reader: TopicReader, partition: TopicPartition) -> tuple[int, int]:
+    firsts = await reader.consumer.beginning_offsets([partition])
+    ends = await reader.consumer.end_offsets([partition])
+    return firsts[partition], ends[partition]
+
+
+def _read_dead_letter(record: KafkaRecord) -> NewRejection:
+    source = Source(DEAD_LETTERS.name, record.partition, record.offset)
+    with suppress(ValueError):  # it was not written by a service, and is its own source
+        if (origin := origin_of(record.headers)) is not None and origin.stream.isprintable():
+            source = Source(origin.stream, origin.partition, origin.offset)
+    reason = dict(record.headers).get(DEAD_LETTER_REASON) or b"no reason was given"
+    return _unreadable(record, source, reason.decode(errors="replace"))
+
+
+def _unreadable(record: KafkaRecord, source: Source, reason: str) -> NewRejection:
+    at = plausible_instant(record.timestamp)
+    return describe_rejection("unreadable", record.value or b"", source, reason, at)
+
+
+async def _read_rejected(kafka: KafkaSettings, records: Iterable[KafkaRecord]) -> list[NewRejection]:
+    """An EventRejected has only the reason and a position. What was rejected, and when, is in the journal."""
+    found: list[NewRejection] = []
+    reports: list[tuple[EventRejected, KafkaRecord]] = []
+    for record in records:
+        try:
+            event = decode_emitted_event(record.value or b"")
+            if not isinstance(event, EventRejected):
+                raise Undecodable(f"{type(event).__name__} does not belong on {REJECTED.name}")
+            reports.append((event, record))
+        except Undecodable as error:
+            found.append(_unreadable(record, Source(REJECTED.name, 0, record.offset), str(error)))
+    entries = await _read_entries(kafka, {(one.journal.partition, one.journal.offset) for one, _ in reports})
+    for event, record in reports:
+        entry = entries.get((event.journal.partition, event.journal.offset))
+        if entry is not None and entry.source == event.source:
+            data, at = bytes(entry.event), entry.recorded_at
+        else:
+            data, at = b"", plausible_instant(record.timestamp)
+        found.append(describe_rejection("rejected", data, event.source, event.reason, at))
+    return found
+
+
+async def _read_entries(
+    kafka: KafkaSettings, wanted: set[tuple[int, int]]
+) -> dict[tuple[int, int], JournalEntry]:
+    """The journal's entries at these partitions and offsets, as far as it has them."""
+    entries = {}
+    async with follow_partitions(kafka, _CLIENT, fetch_max_wait_ms=_LOOKUP_WAIT_MS) as reader:
+        for number in {number for number, _ in wanted if 0 <= number < kafka.partitions(JOURNAL)}:
+            partition = TopicPartition(kafka.topic(JOURNAL), number)
+            first, end = await _read_bounds(reader, partition)
+            offsets = sorted(offset for one, offset in wanted if one == number and first <= offset < end)
+            for start, stop in _ranges(offsets):
+                async for record in reader.read_range(partition, start, stop):
+                    if (number, record.offset) in wanted:
+                        with suppress(Undecodable):
+                            entries[number, record.offset] = decode_entry(record.value or b"")
+    return entries
+
+
+def _ranges(offsets: list[int]) -> list[tuple[int, int]]:
+    ranges: list[tuple[int, int]] = []
+    for offset in offsets:
+        start = ranges.pop()[0] if ranges and offset - ranges[-1][1] < _NEAR else offset
+        ranges.append((start, offset + 1))
+    return ranges

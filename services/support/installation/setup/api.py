@@ -1,0 +1,62 @@
+"""How the mailbox is set up, and the steps of the setup that staff have said they do not need."""
+
+from __future__ import annotations
+
+from fastapi import APIRouter, Response
+from sqlalchemy import BigInteger, Column, Engine, String, Table, select
+
+from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
+from services.support.help_desks.registry import desks_in_use
+from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.tables import metadata
+from shared.contracts.support.setup import SetupResponse, SkippableStep
+from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
+from shared.user_input.email_address import domain_of
+from shared.web.author import author_column
+
+skipped_steps = Table(
+    "skipped_steps",
+    metadata,
+    Column("step", String(20), primary_key=True),
+    Column("skipped_at", BigInteger, nullable=False),
+    author_column(),
+)
+
+
+def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(prefix="/setup", tags=["work list"])
+
+    @routes.get("")
+    def show() -> SetupResponse:
+        """How emails come and go, and which steps of the setup were skipped."""
+        with read_transaction(engine) as connection:
+            skipped = sorted(connection.execute(select(skipped_steps.c.step)).scalars())
+            terms = accepted_terms(connection)
+            daily_limit = settings.sending_limits().per_day
+            over_budget = count_over_budget(connection, daily_limit, clock(), TO_CUSTOMERS + TO_SUBSCRIBERS)
+        return SetupResponse(
+            address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
+            sends=bool(settings.smtp_host),
+            receives=settings.receives_email(),
+            authenticates=settings.verifies_senders(),
+            has_help_desk=bool(desks_in_use(settings)),
+            skipped=skipped,
+            provider=settings.mail_provider or None,
+            imap_login=settings.imap_login(),
+            smtp_login=settings.smtp_login(),
+            terms_zone=terms.zone if terms.accepted else None,
+            daily_limit=daily_limit,
+            over_budget=over_budget,
+        )
+
+    @routes.put("/skipped/{step}", status_code=204)
+    def skip(step: SkippableStep) -> Response:
+        """Take a step off everybody's Today. It changes nothing else."""
+        with write_transaction(engine) as connection:
+            insert_missing(connection, skipped_steps, [{"step": step, "skipped_at": clock()}])
+        return Response(status_code=204)
+
+    return routes

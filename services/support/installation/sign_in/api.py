@@ -1,0 +1,91 @@
+"""The routes by which the portal signs contacts in and out. Secrets are in bodies, which nothing logs."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Callable
+
+import structlog
+from fastapi import APIRouter, BackgroundTasks, Response
+from sqlalchemy import Connection, Engine
+from sqlalchemy.exc import SQLAlchemyError
+
+from services.support.installation.backups.review import are_links_paused
+from services.support.installation.profile.store import read_brand
+from services.support.installation.sign_in import links, sessions
+from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
+from shared.contracts.support.portal import NewSession, SignedInContact, Vendor
+from shared.contracts.support.requests.portal import LinkRequest, Secret
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict
+
+log = structlog.get_logger()
+
+_Step = Callable[[Connection], object]
+
+
+def send_afterwards(afterwards: BackgroundTasks, engine: Engine, is_due: _Step, send: _Step) -> None:
+    """Sends a link a moment after the answer, if one is due."""
+
+    def send_if_due() -> None:
+        try:
+            with read_transaction(engine) as connection:  # a flood of requests must not hold up writers
+                if not is_due(connection):
+                    return
+            with write_transaction(engine) as connection:
+                send(connection)
+        except SQLAlchemyError as error:  # its message may quote the email
+            log.error("support.sign_in.link_failed", kind=type(error).__name__)
+
+    # Work that began at once would slow the answer on its way, and so give a known address away.
+    afterwards.add_task(asyncio.sleep, (100 + secrets.randbelow(300)) / 1_000)
+    afterwards.add_task(send_if_due)
+
+
+def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes, for `add_portal_routes`."""
+    routes = APIRouter(tags=["portal"])
+
+    @routes.get("/vendor")
+    def show_vendor() -> Vendor:
+        """What the portal's pages say of the vendor."""
+        with read_transaction(engine) as connection:
+            brand, zone = read_brand(connection), local_zone(connection, settings)
+            name, paused = brand.company or settings.vendor, are_links_paused(connection)
+        return Vendor(name=name, address=settings.address, zone=zone, brand=brand, links_paused=paused)
+
+    @routes.post("/sign-in-links", status_code=202, response_class=Response)
+    def request_link(body: LinkRequest, afterwards: BackgroundTasks) -> None:
+        """Email a sign-in link if the address is a contact's. It is looked up after the answer, so neither
+        the answer nor its time says whether it is."""
+        if not settings.portal_url:
+            raise Conflict("Set GARANT_SUPPORT_PORTAL_URL to the address at which customers find the portal.")
+        address = body.address.lower()
+        send_afterwards(
+            afterwards,
+            engine,
+            lambda connection: links.find_due_contact(connection, address, clock()),
+            lambda connection: links.send_link(connection, settings, address, body.page, clock()),
+        )
+
+    @routes.post("/sessions", status_code=201)
+    def start_session(body: Secret) -> NewSession:
+        """Exchange the secret of a link for that of a session, once."""
+        with write_transaction(engine) as connection:
+            return sessions.start_session(connection, body.secret, clock())
+
+    @routes.post("/sessions/check")
+    def check_session(body: Secret) -> SignedInContact:
+        """Whose a session is; 404 once it has ended."""
+        with read_transaction(engine) as connection:
+            return sessions.check_session(connection, body.secret, clock())
+
+    @routes.post("/sessions/end", status_code=204, response_class=Response)
+    def end_session(body: Secret) -> None:
+        """Sign out: end the session, also for copies of its cookie."""
+        with write_transaction(engine) as connection:
+            sessions.end_session(connection, body.secret)
+
+    return routes

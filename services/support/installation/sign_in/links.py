@@ -1,0 +1,134 @@
+"""The links by which contacts and staff sign in: each is emailed on request, lasts an hour and works once.
+
+Anybody can ask for a link to any address. So that this neither floods a mailbox nor locks its owner out, a
+request is ignored only while an earlier link to that address is still good, and no request ends another link.
+"""
+
+from __future__ import annotations
+
+import secrets
+from typing import Any
+
+from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, insert, select, union, update
+
+from services.support.contacts.contacts import find_by_address
+from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, digest_of, new_link_secret
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.write_email import write_email
+from services.support.installation.backups.review import are_links_paused
+from services.support.installation.profile.overrides import apply_profile
+from services.support.settings import SupportSettings
+from services.support.tables import outgoing_emails, sign_in_links, staff_links
+from shared.contracts.support.contacts import Contact, Recipient
+from shared.database import lock_name
+from shared.time import DAY, HOUR, MINUTE
+
+LINK_MS = HOUR
+_GOOD_MS = LINK_MS - 10 * MINUTE
+"""Until this age a link leaves enough time to use it."""
+_PAUSE_MS = MINUTE
+_UNUSED_A_DAY = 3
+"""After so many unused links in a day, an address gets another only when it has no good one."""
+_UNUSED_IN_ALL = 200
+"""While so many good links are unused, that goes for every address."""
+_SEARCHED_BYTES = 2_000_000
+
+_TABLES = (sign_in_links, staff_links)
+_c = sign_in_links.c
+
+
+def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:
+    """The contact who has the address (in lower case), if a request gets a link at `now` (ms)."""
+    if (contact := find_by_address(connection, address)) is None:
+        return None
+    its_links = (_c.contact == contact.contact) & (_c.address_digest == digest_of(address))
+    return contact if is_link_due(connection, sign_in_links, its_links, now) else None
+
+
+def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[bool], now: int) -> bool:
+    """Whether a request gets a link. `its_links` selects the earlier links that the requester could use."""
+    if are_links_paused(connection, for_staff=table is staff_links):
+        return False
+    c = table.c
+    unused, newest = connection.execute(
+        select(func.count(), func.max(c.created_at)).where(its_links, c.created_at > now - DAY)
+    ).one()
+    if not unused or now - newest >= _GOOD_MS:
+        return True
+    if now - newest < _PAUSE_MS or unused >= _UNUSED_A_DAY:
+        return False
+    in_all = connection.execute(select(func.count()).where(c.created_at > now - _GOOD_MS)).scalar_one()
+    return in_all < _UNUSED_IN_ALL
+
+
+def send_link(connection: Connection, settings: SupportSettings, address: str, page: str, now: int) -> None:
+    """Queues an email with a link that leads to the portal's `page`, if one is due."""
+    lock_name(connection, "contacts")
+    if (contact := find_due_contact(connection, address, now)) is None:
+        return
+    to = Recipient(address, contact.name, contact.language, contact.contact)
+    row = {"contact": contact.contact, "address_digest": digest_of(address), "page": page}
+    email_link(connection, settings, sign_in_links, row, to, now)
+
+
+def email_link(
+    connection: Connection,
+    settings: SupportSettings,
+    table: Table,
+    row: dict[str, str],
+    to: Recipient,
+    now: int,
+) -> None:
+    """Makes a link and queues its email. Every emailed link, to a contact or to staff, is sent here."""
+    is_staff, key = table is staff_links, secrets.token_hex(12)
+    link = make_link(connection, table, row, settings.console_url if is_staff else settings.portal_url, now)
+    values = {"name": to.name, "vendor": apply_profile(connection, settings).vendor, "link": link}
+    rendered = render_email("staff-link" if is_staff else PURPOSE, to.language, values, longest_value=1_000)
+    # Without the account, a bounce is not on the work list, which strangers could fill otherwise.
+    email = write_email(settings, PURPOSE, key, to, rendered, now)
+    queue_email(connection, f"{PURPOSE}/{key}", PURPOSE, email, contact=to.contact)
+
+
+def make_link(connection: Connection, table: Table, row: dict[str, str], site_url: str, now: int) -> str:
+    """Stores a new link with the values of `row`, and returns its URL."""
+    _forget_old_links(connection, table, now)
+    secret = new_link_secret()
+    connection.execute(insert(table).values(**row, digest=digest_of(secret), created_at=now, revoked=False))
+    # Browsers send what follows # to no server, so the secret is in no access log and no Referer.
+    return f"{site_url}/sign-in/link#{secret}"
+
+
+def _forget_old_links(connection: Connection, table: Table, now: int) -> None:
+    """Deletes links that count no more. Expired ones that still wait for the relay are not sent."""
+    connection.execute(delete(table).where(table.c.created_at <= now - DAY))
+    c = outgoing_emails.c
+    connection.execute(
+        update(outgoing_emails)
+        .where(c.state == "waiting", c.purpose == PURPOSE, c.created_at <= now - LINK_MS)
+        .values(state="cancelled", next_attempt_at=None, data=None, reason="its link has expired")
+    )
+
+
+def use_link(connection: Connection, secret: str, now: int, table: Table = sign_in_links) -> Row[Any] | None:
+    """Deletes the link and returns its row; None where it is unknown, used, revoked or expired."""
+    usable = (table.c.digest == digest_of(secret)) & _works_at(table, now)
+    return connection.execute(delete(table).where(usable).returning(table)).one_or_none()
+
+
+def _works_at(table: Table, now: int) -> ColumnElement[bool]:
+    return ~table.c.revoked & (table.c.created_at > now - LINK_MS)
+
+
+def find_quoted_links(connection: Connection, raw: bytes, text: str, now: int) -> list[str]:
+    """The digests of the links that still work and stand in an email that came in, with the text `text`."""
+    unfolded = raw[:_SEARCHED_BYTES].decode("latin-1").replace("=\r\n", "").replace("=\n", "")
+    digests = [digest_of(one) for one in dict.fromkeys(LINK_SECRET.findall(f"{text} {unfolded}"))][:500]
+    working = (select(one.c.digest).where(one.c.digest.in_(digests), _works_at(one, now)) for one in _TABLES)
+    return list(connection.scalars(union(*working))) if digests else []
+
+
+def revoke_links(connection: Connection, digests: list[str]) -> None:
+    """Makes links useless. They still count as unused, or each bounce would allow another email."""
+    for table in _TABLES:
+        connection.execute(update(table).where(table.c.digest.in_(digests)).values(revoked=True))

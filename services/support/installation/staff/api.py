@@ -1,0 +1,101 @@
+"""The routes that give staff access and sign them in. They need support's token, not the portal's."""
+
+from __future__ import annotations
+
+import secrets
+
+from fastapi import APIRouter, BackgroundTasks, Response
+from sqlalchemy import Engine
+
+from services.support.email.sending.outbox import queue_email
+from services.support.email.writing.render_email import render_email
+from services.support.email.writing.write_email import write_email
+from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.sign_in import links, sessions
+from services.support.installation.sign_in.api import send_afterwards
+from services.support.installation.staff import staff_access
+from services.support.settings import SupportSettings
+from services.support.staff import StaffPath
+from services.support.tables import staff_links, staff_sessions
+from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.requests import staff as bodies
+from shared.contracts.support.requests.portal import Secret
+from shared.contracts.support.staff import StaffLink, StaffMember, StaffSession
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import InvalidRequest
+
+
+def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes, for the console and `garant staff`."""
+    routes = APIRouter(prefix="/staff", tags=["people"])
+
+    def require_console_url() -> str:
+        if not settings.console_url:
+            raise InvalidRequest("Set GARANT_SUPPORT_CONSOLE_URL to the address of the console.")
+        return settings.console_url
+
+    @routes.post("", status_code=201)
+    def invite(body: bodies.Invitation) -> StaffMember:
+        """Let somebody sign in by email. The invitation has the console's address, and no secret."""
+        with write_transaction(engine) as connection:
+            values = {"vendor": apply_profile(connection, settings).vendor, "link": require_console_url()}
+            member, key = staff_access.invite(connection, body), secrets.token_hex(12)
+            if body.language:
+                to = Recipient(body.address, body.name, body.language, None)
+                rendered = render_email("invitation", body.language, values)
+                email = write_email(settings, "invitation", key, to, rendered, clock())
+                queue_email(connection, f"invitation/{key}", "invitation", email)
+            return member
+
+    @routes.post("/{person:path}/roles", status_code=204, response_class=Response)
+    def set_roles(person: StaffPath, body: bodies.StaffRoles) -> None:
+        """Replace the roles of somebody who was invited, also in their sessions."""
+        with write_transaction(engine) as connection:
+            staff_access.set_roles(connection, person, body.roles, force=body.force)
+
+    @routes.post("/{person:path}/remove", status_code=204, response_class=Response)
+    def remove(person: StaffPath, body: bodies.StaffChange) -> None:
+        """End a person's links and sessions, and forget their address. The name stays."""
+        with write_transaction(engine) as connection:
+            staff_access.set_roles(connection, person, [], force=body.force)
+
+    @routes.post("/{person:path}/link", status_code=201)
+    def make_link(person: StaffPath) -> StaffLink:
+        """Make a link that works once, in any browser. It is not emailed."""
+        with write_transaction(engine) as connection:
+            row = {"person": staff_access.get_invited(connection, person).person}
+            return StaffLink(
+                url=links.make_link(connection, staff_links, row, require_console_url(), clock())
+            )
+
+    @routes.post("/sign-in-links", status_code=202, response_class=Response)
+    def request_link(body: bodies.StaffLinkRequest, afterwards: BackgroundTasks) -> None:
+        """Email a link if the address was invited. Neither the answer nor its time says whether it was."""
+        require_console_url()
+        send_afterwards(
+            afterwards,
+            engine,
+            lambda connection: staff_access.find_due_link(connection, body, clock()),
+            lambda connection: staff_access.send_link(connection, settings, body, clock()),
+        )
+
+    @routes.post("/sessions", status_code=201)
+    def start_session(body: bodies.StaffLinkUse) -> StaffSession:
+        """Exchange the secret of a link for that of a session, once; 409 in another browser."""
+        with write_transaction(engine) as connection:
+            return staff_access.start_session(connection, body, clock())
+
+    @routes.post("/sessions/check")
+    def check_session(body: Secret) -> StaffMember:
+        """Whose a session is, with their current roles; 404 once it has ended."""
+        with read_transaction(engine) as connection:
+            session = sessions.get_session(connection, staff_sessions, body.secret, clock())
+            return staff_access.get_invited(connection, session.person)
+
+    @routes.post("/sessions/end", status_code=204, response_class=Response)
+    def end_session(body: Secret) -> None:
+        """Sign out: end the session, also for copies of its cookie."""
+        with write_transaction(engine) as connection:
+            sessions.end_session(connection, body.secret, staff_sessions)
+
+    return routes

@@ -1,0 +1,102 @@
+"""Who may sign in to the console by a link, and in which browser.
+
+Others may read the Sent folder, so an emailed link is bound to the browser that asked for it. A stranger can
+ask from any number of browsers: a link for each would flood the mailbox, and a limit would lock people out.
+So after a few unused links, the browsers that ask for an address share one. Earlier links stay as they are.
+"""
+
+from __future__ import annotations
+
+import secrets
+
+from sqlalchemy import Connection, delete, func, select, update
+
+from services.support.email.sending.link_secrets import digest_of
+from services.support.installation.sign_in import links, sessions
+from services.support.settings import SupportSettings
+from services.support.tables import staff, staff_links, staff_sessions
+from shared.choices import Role
+from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.requests.staff import Invitation, StaffLinkRequest, StaffLinkUse
+from shared.contracts.support.staff import StaffMember, StaffSession
+from shared.database import lock_name, upsert
+from shared.errors import Conflict, NotFound
+from shared.time import DAY
+
+_UNSHARED_A_DAY = 5
+
+
+def find_staff(connection: Connection, **values: object) -> list[StaffMember]:
+    """The staff whose columns have these values, by name."""
+    rows = connection.execute(select(staff).filter_by(**values).order_by(staff.c.name, staff.c.person))
+    return [StaffMember.model_validate(row) for row in rows]
+
+
+def get_invited(connection: Connection, person: str) -> StaffMember:
+    """Somebody who may sign in by a link. Raises NotFound."""
+    if not (found := find_staff(connection, person=person, invited=True)):
+        raise NotFound("this person has no access by email: invite them first")
+    return found[0]
+
+
+def invite(connection: Connection, body: Invitation) -> StaffMember:
+    """Gives access to an address. People known from an identity provider keep their id. Raises Conflict."""
+    lock_name(connection, "staff")
+    address = body.address.lower()
+    known = max(find_staff(connection, email=address), key=lambda one: one.invited, default=None)
+    if known and known.invited and not body.force:
+        raise Conflict("this address has access already: change the person's roles instead")
+    person, name = (known.person, known.name) if known else (f"staff-{secrets.token_hex(6)}", address[:200])
+    row = {"person": person, "name": body.name or name, "email": address, "roles": body.roles}
+    upsert(connection, staff, {**row, "invited": True})
+    return get_invited(connection, person)
+
+
+def set_roles(connection: Connection, person: str, roles: list[Role], *, force: bool) -> None:
+    """Without roles a person is removed, and only the name stays. Raises NotFound, and without `force`
+    Conflict where no admin would be left."""
+    lock_name(connection, "staff")
+    admins = [one.person for one in find_staff(connection, invited=True) if Role.ADMIN in (one.roles or ())]
+    if admins == [person] and Role.ADMIN not in roles and not force:
+        raise Conflict("this is the last admin: make somebody else an admin first")
+    change = update(staff).filter_by(person=person).values(roles=roles)
+    if roles:
+        get_invited(connection, person)
+    else:
+        change = change.values(email=None, invited=False)
+        for table in (staff_links, staff_sessions):
+            connection.execute(delete(table).filter_by(person=person))
+    if not connection.execute(change).rowcount:
+        raise NotFound("there is no such person: see `garant staff list`")
+
+
+def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> dict[str, str] | None:
+    """The row of the link that a request gets at `now` (ms), if it gets one."""
+    address, c = asked.address.lower(), staff_links.c
+    if not (found := find_staff(connection, email=address, invited=True)):
+        return None
+    own = (c.person == found[0].person) & (c.created_at > now - DAY)
+    unused = connection.execute(select(func.count(c.browser_digest)).where(own)).scalar_one()
+    browser = digest_of(asked.browser if unused < _UNSHARED_A_DAY else address)
+    is_due = links.is_link_due(connection, staff_links, own & (c.browser_digest == browser), now)
+    return {"person": found[0].person, "browser_digest": browser} if is_due else None
+
+
+def send_link(connection: Connection, settings: SupportSettings, asked: StaffLinkRequest, now: int) -> None:
+    """Queues an email with a link, if one is due."""
+    lock_name(connection, "staff")
+    if row := find_due_link(connection, asked, now):
+        to = Recipient(asked.address.lower(), "", asked.language, None)
+        links.email_link(connection, settings, staff_links, row, to, now)
+
+
+def start_session(connection: Connection, use: StaffLinkUse, now: int) -> StaffSession:
+    """Uses up a link. Raises NotFound; and Conflict in another browser, where the rollback keeps the link."""
+    lock_name(connection, "staff")  # or the session could outlive a removal at this moment
+    if (link := links.use_link(connection, use.secret, now, staff_links)) is None:
+        raise NotFound("this link is unknown, used or expired; ask for a new one")
+    proofs = (use.asked.browser, use.asked.address.lower()) if use.asked else ()
+    if link.browser_digest not in (None, *map(digest_of, proofs)):
+        raise Conflict("open this link in the browser that asked for it")
+    secret = sessions.store_session(connection, staff_sessions, now, person=link.person)
+    return StaffSession(secret=secret, member=get_invited(connection, link.person))

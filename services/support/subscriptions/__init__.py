@@ -1,0 +1,1 @@
+"""Terms, subscriptions, plans and quotas, as other services publish them."""

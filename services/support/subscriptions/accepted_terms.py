@@ -1,0 +1,32 @@
+"""The terms of service as support knows them, and its time zone."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection, func, select
+
+from services.support.installation.profile.store import read_profile
+from services.support.settings import SupportSettings
+from services.support.tables import subscriptions, terms_records
+from shared.terms.model import BUILT_IN
+from shared.terms.store import read_accepted_terms
+from shared.terms.versions import TermsVersions
+
+
+def accepted_terms(connection: Connection) -> TermsVersions:
+    """The accepted terms, which the caller must not change. It takes one small query."""
+    return read_accepted_terms(connection, terms_records)
+
+
+def fixed_zone(connection: Connection) -> str | None:
+    """The time zone, once terms or a subscription under the built-in ones have fixed it."""
+    terms = accepted_terms(connection)
+    return (
+        terms.zone
+        if terms.accepted or connection.scalar(select(func.min(subscriptions.c.subscription)))
+        else None
+    )
+
+
+def local_zone(connection: Connection, settings: SupportSettings) -> str:
+    """The time zone of dates and times: that of GARANT_SUPPORT_ZONE, of the terms, or of the profile."""
+    return settings.set_zone or fixed_zone(connection) or read_profile(connection).zone or BUILT_IN.zone

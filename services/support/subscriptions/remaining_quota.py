@@ -1,0 +1,115 @@
+"""How much of each subscription's support quota is left."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import date
+from functools import lru_cache
+from typing import Any
+
+from sqlalchemy import ColumnElement, Connection, Select, bindparam, case, func, select
+
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.subscriptions.plans import is_always_promised, plan_on, read_plans
+from services.support.tables import quotas, subscriptions, work_entries
+from shared.calendar import local_date, term_of
+from shared.contracts.support.contacts import RemainingQuota
+
+_FULL = 1e9
+"""The used share of a quota of nothing."""
+
+
+@lru_cache
+def _latest_years(*columns: str, limit: int | None) -> Select[Any]:
+    """The query's parameters are `today`, and a value for each of `columns`."""
+    of_wanted = [quotas.c[name] == bindparam(name) for name in columns]
+    latest = (
+        select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
+        .where(*of_wanted)
+        .group_by(quotas.c.subscription)
+        .subquery()
+    )
+    used, included = quotas.c.used_minutes, quotas.c.quota_minutes
+    used_share = case((included > 0, used * 1.0 / included), (used > 0, _FULL), else_=0.0)
+    return (
+        select(quotas, subscriptions.c.starts_on)
+        .join(
+            latest,
+            (quotas.c.subscription == latest.c.subscription) & (quotas.c.year_starts_on == latest.c.year),
+        )
+        .outerjoin(subscriptions, subscriptions.c.subscription == quotas.c.subscription)
+        .where(subscriptions.c.ends_on.is_(None) | (subscriptions.c.ends_on > bindparam("today")))
+        .where(*of_wanted)
+        .order_by(used_share.desc(), included - used, quotas.c.subscription)
+        .limit(limit)
+    )
+
+
+def list_remaining_quotas(
+    connection: Connection,
+    now: int,
+    *,
+    account: str | None = None,
+    subscription: str | None = None,
+    limit: int | None = None,
+) -> list[RemainingQuota]:
+    """The latest year of each subscription that has not ended, the fullest first, at most `limit`; those of
+    one account, or one subscription, if it is given. One whose present year has no quota is left out."""
+    versions = accepted_terms(connection)
+    today, lists_all = local_date(now, versions.zone), is_always_promised(versions, "quota")
+    given = {"account": account, "subscription": subscription}
+    wanted = {name: value for name, value in given.items() if value is not None}
+    query = _latest_years(*wanted, limit=limit if lists_all else None)
+    rows = connection.execute(query, {**wanted, "today": today})
+    found = [
+        RemainingQuota(
+            account=row.account,
+            subscription=row.subscription,
+            year_starts_on=row.year_starts_on,
+            year_ends_on=term_of(row.year_starts_on, row.starts_on or row.year_starts_on, 12)[1],
+            quota_minutes=row.quota_minutes,
+            used_minutes=row.used_minutes,
+            left_minutes=row.quota_minutes - row.used_minutes,
+            warned_percent=max((int(percent) for percent in row.warned.split(",") if percent), default=None),
+        )
+        for row in rows
+        if versions.is_promised_on(row.year_starts_on)
+    ]
+    if lists_all:
+        return found
+    chosen = (subscriptions.c[name] == value for name, value in wanted.items())
+    has_quota = read_quota_promises(connection, *chosen)
+    # Where the SLA service counts in the present year, it knows best.
+    return [
+        one
+        for one in found
+        if (today < one.year_ends_on and (one.quota_minutes or one.used_minutes))
+        or has_quota(one.subscription, today)
+    ][:limit]
+
+
+def work_has_quota(connection: Connection, subscription: str | None, ticket: str, entry: str) -> bool:
+    """Whether the subscription has a quota in the year in which the work of a ticket's entry was done."""
+    versions, c = accepted_terms(connection), work_entries.c
+    if is_always_promised(versions, "quota"):
+        return True
+    has_quota = read_quota_promises(connection, subscriptions.c.subscription == subscription)
+    done = connection.scalars(select(c.at).where(c.ticket == ticket, c.entry == entry))
+    return all(has_quota(subscription, local_date(at, versions.zone)) for at in done)
+
+
+def read_quota_promises(
+    connection: Connection, *conditions: ColumnElement[bool]
+) -> Callable[[str | None, date], bool]:
+    """Returns a function that says whether a subscription has a quota in the year that contains a date. It
+    knows the rows of `subscriptions` that meet the conditions; any other has the base on that date."""
+    versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
+
+    def has_quota(subscription: str | None, day: date) -> bool:
+        if (plans := all_plans.get(subscription or "")) is None:
+            return versions.on(day).terms.quota is not None
+        starts_on = min(plans)
+        year_starts_on = term_of(max(day, starts_on), starts_on, 12)[0]
+        return versions.on(year_starts_on).terms.for_plan(plan_on(plans, year_starts_on)).quota is not None
+
+    return has_quota

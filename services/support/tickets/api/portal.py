@@ -1,0 +1,149 @@
+"""What support tells the portal about one customer's tickets.
+
+Each answer names its fields, so that nothing internal, and no staff id, gets to a customer. Another account's
+ticket is answered like one that does not exist, and so is one that was withdrawn.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Path, Query, Response
+from sqlalchemy import Connection, Engine, Row, select
+
+from services.support.email.reading.attachments import download_attachment
+from services.support.email.reading.threads import ticket_ids_in
+from services.support.email.sending.outbox import get_email, with_text
+from services.support.email.writing.translations import severity_keywords
+from services.support.inbox.message_queries import get_message, read_raw_message, with_files
+from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
+from services.support.installation.profile.store import read_profile
+from services.support.settings import SupportSettings
+from services.support.tables import tickets
+from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
+from services.support.tickets.requester import UNKNOWN_ACCOUNT
+from shared.contracts.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
+from shared.contracts.support.requests.portal import OpenOwnTicket, OwnTicketQuery
+from shared.database import Clock, read_transaction, wall_clock, write_transaction
+from shared.errors import NotFound
+from shared.locales.locale import LANGUAGES
+from shared.web.api import AnyId
+
+_FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
+"""What we put below a reply: that one can answer the email."""
+_EMAILS_MOST = 50
+"""How many emails of a ticket are read: a machine may write thousands."""
+
+
+def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock = wall_clock) -> APIRouter:
+    """The routes, for `shared.web.api.add_portal_routes`."""
+    routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
+    write_to = HowToWrite(
+        address=settings.address,
+        reopen_days=settings.reopen_days,
+        keywords={language: severity_keywords(language) for language in LANGUAGES},
+    )
+
+    @routes.get("")
+    def list_tickets(account: AnyId, page: Annotated[OwnTicketQuery, Query()]) -> OwnTickets:
+        """The customer's tickets, the newest first."""
+        c = tickets.c
+        query = select(tickets).where(c.account == account, c.account != UNKNOWN_ACCOUNT)
+        # With the bare column the database would walk through the index of all customers' numbers.
+        query = query.where(c.status != "withdrawn").order_by((c.number + 0).desc()).limit(page.limit + 1)
+        if page.after:
+            query = query.where(c.number + 0 < page.after)
+        if page.ticket:
+            query = query.where(c.ticket.in_(page.ticket))
+        with read_transaction(engine) as connection:
+            rows = connection.execute(query).all()
+            found = _describe_tickets(connection, account, list(rows[: page.limit]))
+            plans = read_active_plans(connection, settings, account, clock())
+            can_open = can_open_tickets(settings, read_profile(connection), account)
+        form = {"can_open": can_open, "subscriptions": plans}
+        following = rows[page.limit - 1].number if len(rows) > page.limit else None
+        return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to, **form})
+
+    @routes.post("", status_code=201)
+    def open_own_ticket(account: AnyId, body: OpenOwnTicket, response: Response) -> OpenedTicket:
+        """Open a ticket for a contact who is signed in; 409 after too many within an hour."""
+        with write_transaction(engine) as connection:
+            ticket, is_new = open_portal_ticket(connection, settings, account, body, clock)
+        response.status_code = 201 if is_new else 200
+        return OpenedTicket(ticket=ticket)
+
+    @routes.get("/{ticket}")
+    def show_ticket(account: AnyId, ticket: AnyId) -> OwnThread:
+        """A ticket with the emails that the customer wrote or was sent. For one that was merged into another,
+        that other one."""
+        with read_transaction(engine) as connection:
+            row = _get_own_ticket(connection, account, ticket)
+            shared = list_shared_emails(connection, settings, row)
+            values = _describe_tickets(connection, account, [row])[0] | {
+                "emails": [_read_email(connection, one) for one in shared[-_EMAILS_MOST:]],
+                "tag": f"[{row.ticket}]" if ticket_ids_in(f"[{row.ticket}]") else None,
+                "left_out": len(shared[:-_EMAILS_MOST]),
+                "write_to": write_to,
+            }
+        return OwnThread.model_validate(values)
+
+    @routes.get("/{ticket}/emails/{email}/attachments/{number}", response_class=Response)
+    def download(
+        account: AnyId, ticket: AnyId, email: AnyId, number: Annotated[int, Path(ge=1, le=1_000)]
+    ) -> Response:
+        """A file of one of these emails. Nobody has checked it: don't let a browser show it as a page."""
+        with read_transaction(engine) as connection:
+            row = _get_own_ticket(connection, account, ticket)
+            for one in list_shared_emails(connection, settings, row):
+                if one.id == email and one.source == "messages":
+                    return download_attachment(read_raw_message(connection, int(one.key)), number)
+                if one.id == email:
+                    return download_attachment(get_email(connection, str(one.key)).data, number)
+        raise NotFound("no such email")
+
+    return routes
+
+
+def _get_own_ticket(connection: Connection, account: str, ticket: str) -> Row[Any]:
+    own = select(tickets).where(tickets.c.account == account, tickets.c.account != UNKNOWN_ACCOUNT)
+    row = connection.execute(own.where(tickets.c.ticket == ticket)).one_or_none()
+    if row is not None and row.moved_to is not None:
+        return _get_own_ticket(connection, account, row.moved_to)
+    if row is None or row.status == "withdrawn":
+        raise NotFound("no such ticket")
+    return row
+
+
+def _describe_tickets(connection: Connection, account: str, rows: list[Row[Any]]) -> list[dict[str, Any]]:
+    subjects = read_own_subjects(connection, account, rows)
+    described = []
+    for row in rows:
+        values = {**row._mapping, "subject": subjects.get(row.ticket)}
+        if row.response == "at-risk":  # a warning for staff: the promise is not broken
+            values["response"] = "waiting"
+        if row.resolution == "at-risk":
+            values["resolution"] = "waiting"
+        if row.covered is False:
+            values["due_at"] = None
+        described.append(values)
+    return described
+
+
+def _read_email(connection: Connection, shared: SharedEmail) -> OwnEmail:
+    author = None
+    if shared.source == "messages":
+        received = with_files(connection, get_message(connection, int(shared.key)))
+        text, attachments = received.text, received.attachments
+        author = None if shared.is_ours else received.sender_name or received.sender
+    else:
+        sent = with_text(get_email(connection, str(shared.key)))
+        text, attachments = _FOOTER.sub("", sent.text or ""), sent.attachments
+    return OwnEmail(
+        id=shared.id,
+        at=shared.at,
+        is_ours=shared.is_ours,
+        author=author,
+        text=text or "",
+        attachments=attachments,
+    )

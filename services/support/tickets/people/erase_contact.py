@@ -1,0 +1,324 @@
+"""Erase a person: every column that says who it was is emptied; ids, instants and events stay.
+
+`PERSONAL` in `services.support.tables` names the columns with personal data. Two more may hold some and are
+emptied, too: the reason that staff gave for discarding an email, and what a relay or a bounce said about one
+of ours. The digests of Message-IDs and emails stay: they say nothing about anybody, and by them replies still
+find their ticket and copies are recognised. Events never hold more than ids, so every replay gives the same
+bytes.
+
+Emails in the mailbox itself, and backups, are not ours to change.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+from hashlib import sha256
+from typing import Any
+
+import structlog
+from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
+
+from services.support.contacts.tagged_addresses import has_any_tag, read_owners
+from services.support.email.sending.outbox import erase_recipient, erase_statements
+from services.support.inbox.message_queries import get_message
+from services.support.inbox.store import lock_inbox
+from services.support.installation.sign_in.end_access import end_access
+from services.support.tables import (
+    ERASED,
+    addresses,
+    contacts,
+    messages,
+    note_attachments,
+    notes,
+    outgoing_emails,
+    raw_messages,
+    tickets,
+)
+from services.support.tickets.full_text import index_ticket
+from services.support.tickets.people.participant_choices import remove_people
+from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.ticket_events import email_origin, follow_move
+from shared.contracts.support.contacts import ErasedContact
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.errors import InvalidRequest, NotFound
+
+log = structlog.get_logger()
+
+_ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
+"""States of emails that are erased where they name the person: nobody else's words in them matter."""
+_CHECKPOINT_TIMEOUT_MS = 5_000
+
+
+def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:
+    """Erase the contact: name and addresses, emails, subjects of tickets. Called again, it returns the same
+    `mentioned`, without what was erased since; what the person writes later is a stranger's (`erase_sender`).
+    Raises NotFound for a contact that never was."""
+    with read_transaction(engine) as connection:
+        row = connection.execute(select(contacts).where(contacts.c.contact == contact)).one_or_none()
+        if row is None:
+            raise NotFound(f"no contact {contact}; `garant contact list` lists them")
+        former, c = (row.former_addresses or "").split(), addresses.c
+        known = select(c.address, c.contact).where((c.contact == contact) | c.address.in_(former))
+        owners = {row.address: row.contact for row in connection.execute(known)}
+        its_addresses = [address for address, owner in owners.items() if owner == contact]
+        its_addresses += _find_tagged_addresses(connection, contact, its_addresses)
+    return _erase(engine, contact, its_addresses, clock, [one for one in former if one not in owners])
+
+
+def _find_tagged_addresses(connection: Connection, contact: str, its_addresses: list[str]) -> list[str]:
+    """The contact's addresses with a tag that emails came from or went to."""
+    used = {
+        tagged
+        for column in (messages.c.sender, outgoing_emails.c.recipient)
+        for address in its_addresses
+        for tagged in connection.scalars(select(func.lower(column)).where(has_any_tag(column, address)))
+    }
+    owners = read_owners(connection, used.difference(its_addresses))
+    return [address for address, owner in owners.items() if owner.contact == contact]
+
+
+def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
+    """Erase somebody who wrote to us and is not a contact. Raises InvalidRequest where the address is a
+    contact's."""
+    address = address.lower()
+    with read_transaction(engine) as connection:
+        owner = connection.execute(
+            select(addresses.c.contact).where(addresses.c.address == address)
+        ).scalar_one_or_none()
+    if owner is not None:
+        raise InvalidRequest(f"that address belongs to contact {owner}: erase that contact")
+    sender = "sender:" + sha256(address.encode()).hexdigest()[:24]
+    return _erase(engine, sender, [address], clock)
+
+
+def erase_message(engine: Engine, message: int) -> bool:
+    """Erase what one email says, whoever wrote it; returns whether all of it is gone from the disk."""
+    with write_transaction(engine) as connection:
+        ticket = get_message(connection, message).ticket
+        _empty_messages(connection, [message])
+        if ticket is not None:
+            index_ticket(connection, ticket)
+    return _overwrite_free_pages(engine)
+
+
+def erase_emails(connection: Connection, contact: str) -> int:
+    """Erase the emails to somebody who is known by them only, such as a subscriber of the status page, and
+    their bounces; returns how many emails. Those that wait are not sent."""
+    count = erase_recipient(connection, contact)  # first: from then on bounces are stored without content
+    bounces = select(messages.c.message).where(messages.c.contact == contact)
+    _empty_messages(connection, connection.execute(bounces).scalars())
+    return count
+
+
+def _erase(
+    engine: Engine, contact: str, its_addresses: list[str], clock: Clock, former: Sequence[str] = ()
+) -> ErasedContact:
+    """Erase what belongs to `its_addresses`. Emails with a `former` one are only listed: it may have been
+    shared, and others may still write from it."""
+    # Outside the transaction: it reads every email, and others come in meanwhile.
+    naming = _messages_naming(engine, its_addresses, former)
+    with write_transaction(engine) as connection:
+        lock_inbox(connection)
+        lock_name(connection, "contacts")
+        end_access(connection, contact)
+        its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
+        # Where one was merged into somebody else's, nothing tells any more about whom of the two staff wrote.
+        threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}
+        for ticket in sorted(threads):
+            lock_name(connection, ticket)
+        of_nobody = _messages_of_nobody(connection, threads)
+        from_strangers = {number for number, state in of_nobody.items() if state in BY_CUSTOMER}
+        its_messages |= of_nobody.keys() - from_strangers
+        its_messages |= {number for number, is_erased in naming.items() if is_erased}
+        changed = threads | _tickets_of(connection, its_messages)
+        # Others' emails that name the person are left, and would keep them in those tickets.
+        for ticket in sorted(_tickets_of(connection, naming)):
+            remove_people(connection, ticket, its_addresses)
+        _empty_notes(connection, threads)
+        erase_statements(connection, _accounts_with_subjects(connection, its_tickets))
+        erased = ErasedContact(
+            contact=contact,
+            addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
+            messages=_empty_messages(connection, its_messages),
+            tickets=_empty_subjects(connection, its_tickets),
+            emails=_empty_sent_emails(connection, contact, its_addresses, threads),
+            # After its messages were emptied:
+            mentioned=_list_mentioned(connection, contact, {*naming, *from_strangers}),
+            left_on_disk=False,
+        )
+        connection.execute(
+            update(contacts)
+            .where(contacts.c.contact == contact)
+            .values(
+                name=None,
+                former_addresses=None,
+                mentioned=" ".join(map(str, erased.mentioned)),
+                erased_at=func.coalesce(contacts.c.erased_at, clock()),
+            )
+        )
+        for ticket in sorted(changed):
+            index_ticket(connection, ticket)
+    log.info("support.contact.erased", contact=contact, messages=erased.messages, emails=erased.emails)
+    erased.left_on_disk = not _overwrite_free_pages(engine)
+    return erased
+
+
+def _list_mentioned(connection: Connection, contact: str, found: Iterable[int]) -> list[int]:
+    """The emails that were `found`, and those that were when the person was erased before; without empty
+    ones."""
+    c = messages.c
+    earlier = connection.execute(select(contacts.c.mentioned).where(contacts.c.contact == contact)).scalar()
+    return [
+        number
+        for some in _batches({*found, *map(int, (earlier or "").split())})
+        for number in connection.execute(
+            select(c.message).where(c.message.in_(some), c.text.is_not(None)).order_by(c.message)
+        ).scalars()
+    ]
+
+
+def _tickets_and_messages(
+    connection: Connection, contact: str, its_addresses: list[str]
+) -> tuple[set[str], set[int]]:
+    """The person's tickets and emails."""
+    c = messages.c
+    from_person = or_(c.contact == contact, func.lower(c.sender).in_(its_addresses))
+    its_messages = set(connection.execute(select(c.message).where(from_person)).scalars())
+    its_tickets = set(
+        connection.execute(select(tickets.c.ticket).where(tickets.c.contact == contact)).scalars()
+    )
+    for numbers in _batches(its_messages):
+        opened = tickets.c.origin.in_([email_origin(number) for number in numbers])
+        whose = or_(tickets.c.contact.is_(None), tickets.c.contact == contact)
+        its_tickets |= set(connection.execute(select(tickets.c.ticket).where(opened, whose)).scalars())
+    return its_tickets, its_messages
+
+
+def _messages_of_nobody(connection: Connection, threads: Iterable[str]) -> dict[int, str]:
+    """The emails in tickets that no contact wrote, with their state: staff did, or somebody unknown."""
+    c = messages.c
+    return {
+        row.message: row.state
+        for some in _batches(threads)
+        for row in connection.execute(
+            select(c.message, c.state).where(c.ticket.in_(some), c.contact.is_(None))
+        )
+    }
+
+
+def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
+    """The tickets that emails belong to."""
+    c = messages.c
+    return {
+        ticket
+        for some in _batches(numbers)
+        for ticket in connection.execute(
+            select(c.ticket).where(c.message.in_(some), c.ticket.is_not(None))
+        ).scalars()
+    }
+
+
+def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
+    """Empty the emails; returns how many still held anything."""
+    c = messages.c
+    columns = (c.message_id, c.sender, c.sender_name, c.subject, c.text)
+    is_empty = and_(c.reason == ERASED, *(column.is_(None) for column in columns))
+    emptied = dict.fromkeys(columns) | {c.reason: ERASED}
+    count = 0
+    for some in _batches(numbers):
+        connection.execute(update(raw_messages).where(raw_messages.c.message.in_(some)).values(data=None))
+        statement = update(messages).where(c.message.in_(some), ~is_empty).values(emptied)
+        count += connection.execute(statement).rowcount
+    return count
+
+
+def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
+    for some in _batches(threads):
+        its_notes = select(notes.c.note).where(notes.c.ticket.in_(some))
+        connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(its_notes)))
+        connection.execute(update(notes).where(notes.c.ticket.in_(some)).values(text=None))
+
+
+def _accounts_with_subjects(connection: Connection, its_tickets: Iterable[str]) -> set[str]:
+    c = tickets.c
+    return {
+        account
+        for some in _batches(its_tickets)
+        for account in connection.scalars(select(c.account).where(c.ticket.in_(some), c.subject.is_not(None)))
+    }
+
+
+def _empty_subjects(connection: Connection, its_tickets: Iterable[str]) -> int:
+    """Empty the subjects of the tickets; returns how many had one."""
+    c = tickets.c
+    return sum(
+        connection.execute(
+            update(tickets).where(c.ticket.in_(some), c.subject.is_not(None)).values(subject=None)
+        ).rowcount
+        for some in _batches(its_tickets)
+    )
+
+
+def _empty_sent_emails(
+    connection: Connection, contact: str, its_addresses: list[str], threads: Iterable[str]
+) -> int:
+    """Empty what we sent to the person, and copies of it; returns how many emails."""
+    c = outgoing_emails.c
+    # A reply that followed a Reply-To is filed under the contact who asked.
+    to_person = (c.contact.is_(None) | c.ticket.is_not(None)) & func.lower(c.recipient).in_(its_addresses)
+    connection.execute(update(outgoing_emails).where(to_person).values(contact=contact))
+    for some in _batches(threads):
+        copies = c.ticket.in_(some) & (c.purpose == "copy")
+        connection.execute(update(outgoing_emails).where(copies).values(contact=contact))
+    return erase_recipient(connection, contact)
+
+
+def _messages_naming(engine: Engine, its_addresses: list[str], former: Sequence[str]) -> dict[int, bool]:
+    """The emails in which one of the addresses stands anywhere, and whether they are erased for that."""
+    present = [one.encode() for one in its_addresses]
+    wanted = [*present, *(one.encode() for one in former)]
+    if not wanted:
+        return {}
+    c = messages.c
+    query = select(c.message, c.state, c.sender, c.subject, c.text, raw_messages.c.data).outerjoin(
+        raw_messages, raw_messages.c.message == c.message
+    )
+    naming: dict[int, bool] = {}
+    with read_transaction(engine) as connection:
+        for row in connection.execution_options(yield_per=50).execute(query):
+            parsed = "\n".join(filter(None, (row.sender, row.subject, row.text))).lower().encode()
+            raw = zlib.decompress(row.data).lower() if row.data else b""
+            named = [one for one in wanted if one in parsed or one in raw]
+            if named:
+                naming[row.message] = row.state in _ERASED_IF_NAMED and any(one in present for one in named)
+    return naming
+
+
+def _overwrite_free_pages(engine: Engine) -> bool:
+    """Whether nothing of what was erased is left in the database's file.
+
+    A SQLite file keeps old bytes in free pages and in its write-ahead log: it is rewritten, which needs
+    as much space again and holds up writers meanwhile. PostgreSQL's own vacuum drops old rows.
+    """
+    if engine.dialect.name != "sqlite":
+        return True
+    raw = engine.raw_connection()
+    try:
+        cursor = raw.cursor()
+        cursor.execute("INSERT INTO ticket_words (ticket_words) VALUES ('optimize')")  # drops old words
+        cursor.execute("VACUUM")
+        cursor.execute(f"PRAGMA busy_timeout={_CHECKPOINT_TIMEOUT_MS}")
+        busy, *_ = cursor.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone() or (1,)
+        return not busy
+    except Exception as error:  # busy, or the disk is full: the rows are empty all the same
+        log.warning("support.erased.left_on_disk", kind=type(error).__name__)
+        return False
+    finally:
+        raw.invalidate()
+
+
+def _batches(values: Iterable[Any]) -> Iterator[list[Any]]:
+    """The values in lists that are short enough for one statement."""
+    ordered = sorted(values)
+    return (ordered[start : start + 500] for start in range(0, len(ordered), 500))

@@ -1,0 +1,285 @@
+"""Who is in a ticket: who gets our replies, and whose emails join it.
+
+Whoever is in the ticket brings in those whom they put in To and Cc. Where that is in doubt the person is
+listed, but gets no replies until staff say so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from msgspec import Struct
+from sqlalchemy import Connection, Row, func, select
+
+from services.support.contacts.tagged_addresses import read_owners
+from services.support.email.reading.own_addresses import (
+    is_colleague,
+    is_no_reply,
+    is_our_mailbox,
+    is_same_organization,
+    is_staff,
+)
+from services.support.settings import SupportSettings
+from services.support.tables import outgoing_emails
+from services.support.tickets.people.participant_choices import address_digest, read_choices, store_choice
+from services.support.tickets.people.recipient import find_recipient
+from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
+from services.support.tickets.requester import UNKNOWN_ACCOUNT
+from services.support.tickets.ticket_events import email_origin, lock_ticket
+from shared.contracts.support.contacts import Recipient
+from shared.errors import InvalidRequest, NotFound
+
+MOST_COPIES = 20
+"""How many people get copies without being chosen by staff."""
+_MOST_LISTED = 50
+
+
+class Participants(Struct, frozen=True):
+    """The people of a ticket. Addresses are in lower case.
+
+    `recipient` gets every reply; None where nobody is known. `others` is everybody else on the customer's
+    side, and `copies` are those of them who get replies, too. `also_asked` are the further addresses in the
+    request's Reply-To. Emails of `members` join the ticket; `insiders` are known from internal notes only.
+    """
+
+    recipient: Recipient | None
+    others: tuple[str, ...] = ()
+    copies: tuple[str, ...] = ()
+    also_asked: tuple[str, ...] = ()
+    members: frozenset[str] = frozenset()
+    insiders: frozenset[str] = frozenset()
+
+
+def read_participants(connection: Connection, settings: SupportSettings, ticket: Row[Any]) -> Participants:
+    """The people of the ticket (a row of `tickets`) as its emails and staff's choices make them now."""
+    emails = read_thread_emails(connection, settings, ticket.ticket)
+    c = outgoing_emails.c
+    is_copy = (c.ticket == ticket.ticket) & (c.purpose == "copy") & c.recipient.is_not(None)
+    copied = sorted(connection.execute(select(func.lower(c.recipient)).where(is_copy).distinct()).scalars())
+    named = {one for email in emails for one in (email.sender, *email.reply_to, *email.recipients)}
+    thread = _Thread(
+        settings,
+        ticket,
+        read_owners(connection, named.union(copied)),
+        read_choices(connection, ticket.ticket),
+        find_recipient(connection, ticket),
+    )
+    for email in emails:
+        thread.add_email(email)
+    for address in copied:
+        thread.add(address, message=1, is_sure=False)
+    return thread.participants()
+
+
+def choose_participant(
+    connection: Connection, settings: SupportSettings, ticket: str, address: str, *, gets_replies: bool
+) -> None:
+    """Say whether somebody in the ticket gets its replies from now on. Raises NotFound for an address that is
+    not in it, and InvalidRequest for the only one who gets replies."""
+    people = read_participants(connection, settings, lock_ticket(connection, ticket))
+    address = address.lower()
+    if people.recipient is not None and address == people.recipient.address.lower():
+        if not gets_replies and not people.copies:
+            raise InvalidRequest(
+                f"nobody else gets the replies of ticket {ticket}; include somebody first, or assign the "
+                "ticket to its customer"
+            )
+    elif address not in people.others:
+        raise NotFound(
+            f"that address is not in ticket {ticket}; `garant ticket show {ticket}` lists who is, and a copy "
+            "of a reply brings somebody in"
+        )
+    store_choice(connection, ticket, address, gets_replies=gets_replies)
+
+
+class _Thread:
+    """The people of a ticket while its emails are read in order."""
+
+    def __init__(
+        self,
+        settings: SupportSettings,
+        ticket: Row[Any],
+        owners: dict[str, Row[Any]],
+        choices: dict[str, Row[Any]],
+        requester: Recipient | None,
+    ) -> None:
+        self._settings, self._ticket, self._owners, self._choices = settings, ticket, owners, choices
+        self._recipient = requester
+        self._is_sure: dict[str, bool] = {}
+        self._members: set[str] = set()
+        self._insiders: set[str] = set()
+        self._aliases: set[str] = set()
+        self._also_asked: tuple[str, ...] = ()
+
+    def add(self, address: str, message: int, *, is_sure: bool, is_member: bool = True) -> None:
+        """Email number `message` names the address."""
+        if self._can_be_written_to(address, message) and not is_staff(address, self._settings):
+            self._is_sure[address] = is_sure or self._is_sure.get(address, False)
+            if is_member:
+                self._members.add(address)
+
+    def add_email(self, email: ThreadEmail) -> None:
+        """Add whom the next email names."""
+        people = self._members.union(self._owners, email.reply_to, [email.sender])
+        self._aliases.update(set(email.delivered_to) - people)
+        if email.forwarded_sender is not None:
+            self.add(email.forwarded_sender, email.message, is_sure=False, is_member=False)
+        if self._is_among_insiders(email):
+            self._insiders.update((email.sender, *email.recipients))
+            return
+        if email.is_by_staff and not email.has_opened_ticket:
+            for address in email.recipients:
+                self.add(address, email.message, is_sure=False, is_member=not self._is_internal(address))
+            return
+        is_trusted = self._is_trusted(email)
+        reply_to = tuple(self._list_reply_addresses(email))
+        if self._ticket.origin == email_origin(email.message):
+            self._redirect_replies(email, reply_to)
+        if not reply_to or email.is_from_list:  # a list puts itself into Reply-To, in place of the author
+            is_sure = is_trusted and email.adds_copies and not self._is_internal(email.sender)
+            self.add(email.sender, email.message, is_sure=is_sure, is_member=is_trusted)
+        elif is_trusted and self._can_be_written_to(email.sender, email.message):
+            self._members.add(email.sender)
+        for address in email.reply_to:
+            is_member = is_trusted and address in reply_to
+            self.add(address, email.message, is_sure=is_member and email.adds_copies, is_member=is_member)
+        if self._is_internal(email.sender):
+            is_trusted = False
+        # Without us among them, one of the recipients is an alias of ours, or we had a blind copy.
+        names_us = any(self._is_ours(one) or self._is_internal(one) for one in email.recipients)
+        for address in email.recipients:
+            is_insider = address in self._insiders and not self._is_customer(email.sender)
+            is_member = is_trusted and not is_insider and not self._is_internal(address)
+            is_sure = email.adds_copies and (
+                self._is_near(address, email) or (names_us and email.is_verified)
+            )
+            self.add(address, email.message, is_sure=is_member and is_sure, is_member=is_member)
+
+    def participants(self) -> Participants:
+        """The result."""
+        to = self._choose_recipient()
+        first = {to.address.lower()} if to else set()
+        others = [one for one in self._is_sure if one not in first and not self._is_ours(one)]
+        chosen = [one for one in others if self._find_choice(one)]
+        sure = [one for one in others if self._is_sure[one] and self._find_choice(one) is None]
+        copies = [*sure[:MOST_COPIES], *chosen][-_MOST_LISTED:]
+        listed = {*copies, *[one for one in others if one not in copies][: _MOST_LISTED - len(copies)]}
+        members = frozenset(self._members.union(first, chosen))
+        return Participants(
+            to,
+            tuple(one for one in others if one in listed),
+            tuple(one for one in others if one in copies),
+            tuple(one for one in self._also_asked if one in copies),
+            members,
+            frozenset(self._insiders - members),
+        )
+
+    def _choose_recipient(self) -> Recipient | None:
+        """Who asked, or else the next who gets replies: staff may have left the first out, or the ticket has
+        gone to another customer, whose own people write in it now."""
+        to = self._recipient
+        if to is None or self._is_ours(address := to.address.lower()):
+            return None
+        choice = self._find_choice(address)
+        others = [one for one in self._is_sure if one != address and self._gets_replies(one)]
+        if choice is False:
+            self._is_sure.setdefault(address, False)
+        elif choice is None and address in self._owners and self._is_sure.get(address) is False:
+            others = [one for one in others if self._is_contact(one) and not self._is_contact(address)]
+            if not others:
+                return to
+        else:
+            return to
+        if not others:
+            return None
+        name = self._owners[others[0]].name if self._is_contact(others[0]) else ""
+        return Recipient(others[0], name or "", to.language, to.contact)
+
+    def _gets_replies(self, address: str) -> bool:
+        choice = self._find_choice(address)
+        return not self._is_ours(address) and (self._is_sure[address] if choice is None else choice)
+
+    def _is_among_insiders(self, email: ThreadEmail) -> bool:
+        """Whether it is a note, or like one: staff may have added a supplier's email by hand, and earlier
+        releases took some forwards for answers."""
+        if email.is_note or email.has_opened_ticket:
+            return email.is_note
+        if email.is_by_staff:
+            return not any(self._is_customer(one) for one in email.recipients)
+        is_known = email.sender in self._members or self._is_customer(email.sender)
+        return email.sender in self._insiders and not (is_known or self._find_choice(email.sender))
+
+    def _is_trusted(self, email: ThreadEmail) -> bool:
+        """Whether the email can bring people in. One that was written for another customer cannot, nor can
+        one from an address that its contact no longer has, or from an outsider whom staff left out, or whose
+        email they only added to the ticket: that may be a supplier."""
+        is_left_out = self._find_choice(email.sender) is False and not self._is_customer(email.sender)
+        if is_left_out or self._has_left(email.sender, email.message):
+            return False
+        if email.sender in self._members or self._is_contact(email.sender):
+            return True
+        if email.was_released and not email.has_opened_ticket and not self._find_choice(email.sender):
+            asked = self._recipient.address.lower() if self._recipient else email.sender
+            if email.sender != asked and not is_same_organization(email.sender, asked):
+                return False
+        if email.sender in self._owners:
+            return bool(self._ticket.account == UNKNOWN_ACCOUNT)
+        return email.contact is None
+
+    def _list_reply_addresses(self, email: ThreadEmail) -> Iterator[str]:
+        """Those in Reply-To that count.
+
+        Visitors of a web form choose its Reply-To and its subject, and so could name any ticket; and an
+        unverified email may only pretend to be a customer's. Neither may divert a customer's ticket.
+        """
+        is_request = email.has_opened_ticket
+        is_free = is_request and (email.is_verified or self._ticket.account == UNKNOWN_ACCOUNT)
+        for address in email.reply_to:
+            if not self._can_be_written_to(address, email.message):
+                continue
+            if self._is_internal(address) and not self._is_internal(email.sender):
+                continue
+            is_known = address == email.sender or address in self._members or self._is_contact(address)
+            if is_free or is_known or (self._is_near(address, email) and (is_request or email.is_reply)):
+                yield address
+
+    def _redirect_replies(self, request: ThreadEmail, reply_to: tuple[str, ...]) -> None:
+        to = self._recipient
+        if to is None or to.address.lower() != request.sender or not reply_to:
+            return
+        first = request.sender if request.sender in reply_to else reply_to[0]
+        self._also_asked = tuple(one for one in reply_to if one != first)
+        if first != request.sender:
+            name = self._owners[first].name if self._is_contact(first) else request.reply_to_name
+            self._recipient = Recipient(first, name or "", to.language, to.contact)
+
+    def _can_be_written_to(self, address: str, message: int) -> bool:
+        owner = self._owners.get(address)
+        is_gone = self._has_left(address, message) or (owner is not None and not owner.is_present)
+        return not (is_gone or self._is_ours(address) or is_no_reply(address))
+
+    def _is_ours(self, address: str) -> bool:
+        return address in self._aliases or is_our_mailbox(address, self._settings)
+
+    def _is_internal(self, address: str) -> bool:
+        return is_colleague(address, self._settings) and not self._is_contact(address)
+
+    def _is_contact(self, address: str) -> bool:
+        return address in self._owners and self._owners[address].account == self._ticket.account
+
+    def _is_customer(self, address: str) -> bool:
+        is_recipient = self._recipient is not None and self._recipient.address.lower() == address
+        return is_recipient or self._is_contact(address)
+
+    def _is_near(self, address: str, email: ThreadEmail) -> bool:
+        """Whether the address is one of the customer's or in the sender's organization."""
+        return self._is_contact(address) or is_same_organization(address, email.sender)
+
+    def _has_left(self, address: str, message: int) -> bool:
+        choice = self._choices.get(address_digest(address))
+        return choice is not None and message <= choice.left_after
+
+    def _find_choice(self, address: str) -> bool | None:
+        choice = self._choices.get(address_digest(address))
+        return None if choice is None else choice.gets_replies

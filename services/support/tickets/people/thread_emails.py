@@ -1,0 +1,101 @@
+"""Who wrote each email of a ticket, and whom it names. This is read from the stored emails, so it follows
+them when they are merged, split off or erased."""
+
+from __future__ import annotations
+
+import zlib
+
+from msgspec import Struct
+from sqlalchemy import Connection, func, select
+
+from services.support.email.reading.address_headers import parse_addresses, parse_recipients, parse_reply_to
+from services.support.email.reading.forwards import find_forwarded_sender
+from services.support.email.reading.mime_parts import Headers, parse_headers
+from services.support.email.reading.own_addresses import is_staff
+from services.support.email.reading.sender_authentication import authenticate_sender
+from services.support.settings import SupportSettings
+from services.support.tables import messages, raw_messages, tickets
+from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.ticket_events import email_origin
+
+_BEGINNING_BYTES = 100_000
+"""How much of an email is read for its headers."""
+_EMAILS_AT_EACH_END = 100
+"""Of a longer ticket the oldest and the newest emails are read: a machine may write thousands."""
+_DELIVERED_TO = ("delivered-to", "x-original-to", "envelope-to", "x-envelope-to")
+
+
+class ThreadEmail(Struct, frozen=True):
+    """An email of a ticket. Addresses are in lower case.
+
+    `recipients` are those in To and Cc, `delivered_to` those by which it reached us. A ticket that it opened
+    may have been merged into this one. `was_released`: by staff, from quarantine; `is_verified` is False
+    where they did so although our mail server had not verified its sender. `is_reply`: it refers to another
+    email by its headers. `forwarded_sender`: whose email one of our staff passed on with it. `adds_copies`
+    is the column of `messages`.
+    """
+
+    message: int
+    sender: str
+    contact: str | None
+    has_opened_ticket: bool
+    is_by_staff: bool
+    is_note: bool
+    adds_copies: bool
+    was_released: bool
+    is_verified: bool
+    is_reply: bool
+    is_from_list: bool
+    reply_to: tuple[str, ...]
+    reply_to_name: str
+    recipients: tuple[str, ...]
+    delivered_to: tuple[str, ...]
+    forwarded_sender: str | None
+
+
+def read_thread_emails(connection: Connection, settings: SupportSettings, ticket: str) -> list[ThreadEmail]:
+    """The emails that people wrote in the ticket, the oldest first; without erased ones."""
+    c = messages.c
+    written = (c.ticket == ticket) & c.state.in_((*BY_CUSTOMER, "staff")) & c.sender.is_not(None)
+    numbers = connection.execute(select(c.message).where(written).order_by(c.message)).scalars().all()
+    numbers = [*numbers[:_EMAILS_AT_EACH_END], *numbers[_EMAILS_AT_EACH_END:][-_EMAILS_AT_EACH_END:]]
+    opened = tickets.c.origin.in_([email_origin(number) for number in numbers])
+    origins = set(connection.execute(select(tickets.c.origin).where(opened)).scalars())
+    beginning = func.substr(raw_messages.c.data, 1, _BEGINNING_BYTES).label("beginning")
+    rows = connection.execute(
+        select(c.message, c.sender, c.contact, c.state, c.is_note, c.decided_at, c.automatic, beginning)
+        .add_columns(c.adds_copies, func.substr(c.text, 1, 20_000).label("text"))
+        .join(raw_messages)
+        .where(c.message.in_(numbers))
+        .order_by(c.message)
+    )
+    emails = []
+    for row in rows:
+        headers, sender = _read_headers(row.beginning), row.sender.lower()
+        name, reply_to = parse_reply_to(headers)
+        passes_on = is_staff(sender, settings) and row.state != "staff"
+        emails.append(
+            ThreadEmail(
+                row.message,
+                sender,
+                row.contact,
+                email_origin(row.message) in origins,
+                row.state == "staff" or is_staff(sender, settings),
+                row.is_note,
+                row.adds_copies,
+                row.decided_at is not None,
+                row.decided_at is None or authenticate_sender(headers, row.sender, settings) is not None,
+                any(headers.first(one) for one in ("in-reply-to", "references")),
+                row.automatic == "list",
+                reply_to,
+                name,
+                tuple(one.lower() for one in parse_recipients(headers)),
+                tuple(one.lower() for one in parse_addresses(headers, *_DELIVERED_TO)),
+                find_forwarded_sender(row.text or "") if passes_on else None,
+            )
+        )
+    return emails
+
+
+def _read_headers(compressed: bytes | None) -> Headers:
+    return parse_headers(zlib.decompressobj().decompress(compressed or b"", _BEGINNING_BYTES))[0]

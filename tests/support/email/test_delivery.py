@@ -1,0 +1,187 @@
+"""Deliver the emails in the outbox to a real SMTP server: each at least once, with the same Message-ID."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import pytest
+from sqlalchemy import Engine, select
+
+from services.support.email.sending.delivery import DeliveryOptions, deliver_emails
+from services.support.email.sending.smtp_session import SmtpRelay
+from services.support.tables import outgoing_emails
+from shared.database import wall_clock, write_transaction
+from tests.mail.relay import Relay
+from tests.support.helper import ANNA, OUR_ADDRESS
+from tests.support.outgoing_emails import outgoing_email, queue, queue_all, read_outbox, read_states
+from tests.waiting import WITHIN_S, until
+
+SHARED_ADDRESS = DeliveryOptions(OUR_ADDRESS, poll_s=0.02)
+OWN_ADDRESSES = DeliveryOptions(OUR_ADDRESS, OUR_ADDRESS.replace("@", "+*@"), poll_s=0.02)
+
+ONE_BY_ONE = """
+import asyncio, sys
+from services.support.email.sending.delivery import DeliveryOptions, deliver_emails
+from services.support.email.sending.smtp_client import SmtpRelay
+from services.support.tables import SUPPORT_DATABASE
+from shared.database import open_engine, wall_clock
+url, port, sender = sys.argv[1:]
+relay, options = SmtpRelay("127.0.0.1", int(port)), DeliveryOptions(sender, poll_s=0.02, connections=1)
+asyncio.run(deliver_emails(open_engine(url, SUPPORT_DATABASE), relay, options, wall_clock))
+"""
+"""A process that delivers emails one after the other."""
+
+
+@asynccontextmanager
+async def delivering(
+    engine: Engine, relay: Relay, options: DeliveryOptions = SHARED_ADDRESS
+) -> AsyncIterator[None]:
+    """Deliver emails for as long as the block lasts."""
+    server = SmtpRelay(relay.host, relay.port, local_name="test.example", timeout_s=5)
+    task = asyncio.create_task(deliver_emails(engine, server, options, wall_clock))
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait({task})
+
+
+async def wait_for_states(engine: Engine, **expected: str) -> None:
+    await until(lambda: read_states(engine) == expected)
+
+
+def read_tokens(engine: Engine) -> set[str | None]:
+    with engine.connect() as connection:
+        return set(connection.scalars(select(outgoing_emails.c.return_token)))
+
+
+async def test_each_email_goes_out_once_with_a_return_address_of_its_own(
+    engine: Engine, relay: Relay
+) -> None:
+    queue_all(engine, "one", "two")
+    async with delivering(engine, relay, OWN_ADDRESSES):
+        await wait_for_states(engine, one="accepted", two="accepted")
+        queue_all(engine, "one")
+        await asyncio.sleep(0.1)
+    assert [email.recipients for email in relay.accepted] == [(ANNA,)] * 2
+    expected = {f"support+{token}@garant.example" for token in read_tokens(engine)}
+    assert {email.mail_from for email in relay.accepted} == expected
+    assert len(expected) == 2
+
+
+async def test_a_relay_that_allows_only_our_address_gets_emails_with_that_one(
+    engine: Engine, relay: Relay
+) -> None:
+    relay.only_sender = OUR_ADDRESS
+    queue_all(engine, "one")
+    async with delivering(engine, relay, OWN_ADDRESSES):
+        await wait_for_states(engine, one="accepted")
+    assert read_tokens(engine) == {None}
+    assert [email.mail_from for email in relay.accepted] == [OUR_ADDRESS]
+
+
+async def test_the_relay_may_refuse_the_return_address_after_the_text_as_microsoft_365_does(
+    engine: Engine, relay: Relay
+) -> None:
+    async with delivering(engine, relay, OWN_ADDRESSES):
+        relay.plan_next(answer="554 5.2.252 SendAsDenied; support not allowed to send as support+r1")
+        queue_all(engine, "one")
+        await wait_for_states(engine, one="accepted")
+        relay.plan_next(answer="554 5.6.0 cannot be converted")
+        queue_all(engine, "two")
+        await wait_for_states(engine, one="accepted", two="refused")
+    assert [email.mail_from for email in relay.accepted] == [OUR_ADDRESS]
+
+
+async def test_a_refused_email_shows_why_and_holds_up_no_other(engine: Engine, relay: Relay) -> None:
+    relay.answer(ANNA, f"550 5.1.1 <{ANNA}> no such user")
+    with write_transaction(engine) as connection:
+        queue(connection, wall_clock())
+        queue(connection, wall_clock(), "two", "bob@demo.example")
+    async with delivering(engine, relay):
+        await wait_for_states(engine, one="refused", two="accepted")
+    assert read_outbox(engine)["one"].reason == "550 5.1.1 <(address)> no such user"
+
+
+async def test_while_the_relay_is_away_emails_wait(engine: Engine, relay: Relay) -> None:
+    relay.stop()
+    names = [str(number) for number in range(10)]
+    queue_all(engine, *names)
+    async with delivering(engine, relay):
+        await until(lambda: any(email.reason for email in read_outbox(engine).values()))
+        assert set(read_states(engine).values()) == {"waiting"}
+        relay.start()
+        await wait_for_states(engine, **dict.fromkeys(names, "accepted"))
+    assert [relay.copies(outgoing_email(name).message_id) for name in names] == [1] * 10
+
+
+@pytest.mark.parametrize(("moment", "copies"), [("before-dot", 1), ("after-accepting", 2)])
+async def test_an_email_whose_connection_broke_is_sent_again(
+    engine: Engine, relay: Relay, moment: str, copies: int
+) -> None:
+    relay.plan_next(hang_up=moment)
+    queue_all(engine, "one")
+    async with delivering(engine, relay):
+        await wait_for_states(engine, one="accepted")
+    assert relay.copies(outgoing_email("one").message_id) == copies
+
+
+@pytest.mark.slow
+async def test_killed_before_the_relays_answer_is_stored_only_that_email_is_sent_twice(
+    engine: Engine, relay: Relay
+) -> None:
+    names = [str(number) for number in range(4)]
+    queue_all(engine, *names)
+    url = engine.url.render_as_string(hide_password=False)
+    process = await asyncio.to_thread(
+        subprocess.run,
+        [sys.executable, "-c", ONE_BY_ONE, url, str(relay.port), OUR_ADDRESS],
+        env={**os.environ, "GARANT_FAILPOINTS": "email.accepted:2"},
+        check=False,
+    )
+    assert process.returncode == -signal.SIGKILL
+    assert list(read_states(engine).values()).count("accepted") == 1
+    async with delivering(engine, relay):
+        await wait_for_states(engine, **dict.fromkeys(names, "accepted"))
+    assert [relay.copies(outgoing_email(name).message_id) for name in names] == [1, 2, 1, 1]
+
+
+async def test_stopped_in_order_no_email_is_sent_twice(
+    engine: Engine, relay: Relay, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("services.support.email.sending.delivery._GRACE_S", WITHIN_S)
+    names = [str(number) for number in range(12)]
+    for _ in range(4):
+        relay.plan_next(delay_s=1)
+    queue_all(engine, *names)
+    async with delivering(engine, relay):
+        await until(relay.has_no_plan)
+    states = list(read_states(engine).values())
+    assert len(relay.accepted) == states.count("accepted") == 4
+    assert states.count("waiting") == 8
+
+
+@pytest.mark.parametrize("database", ["postgresql"], indirect=True)  # a SQLite file belongs to one process
+async def test_of_two_instances_on_one_database_one_delivers(engine: Engine, relay: Relay) -> None:
+    names = [str(number) for number in range(20)]
+    async with delivering(engine, relay), delivering(engine, relay):
+        queue_all(engine, *names)
+        await wait_for_states(engine, **dict.fromkeys(names, "accepted"))
+    assert len(relay.accepted) == 20
+
+
+async def test_the_message_id_that_exchange_gives_an_email_is_recognised(
+    engine: Engine, relay: Relay
+) -> None:
+    relay.plan_next(answer="250 2.0.0 OK <AB12@host.outlook.example> [Hostname=host.outlook.example]")
+    queue_all(engine, "one")
+    async with delivering(engine, relay):
+        await wait_for_states(engine, one="accepted")
+    with engine.connect() as connection:
+        assert connection.scalar(select(outgoing_emails.c.message_id)) == "<AB12@host.outlook.example>"

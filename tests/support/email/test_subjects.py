@@ -1,0 +1,70 @@
+"""What the subject of an email says: which ticket it is about, and how severe the problem is."""
+
+from __future__ import annotations
+
+import pytest
+
+from services.support.email.reading.severity import SEVERITIES, parse_severity
+from services.support.email.reading.threads import reply_subject, strip_subject, ticket_ids_in
+from services.support.email.writing.translations import severity_names
+from shared.locales.locale import LANGUAGES, Language
+
+OURS = "support@garant.example"
+
+
+@pytest.mark.parametrize(
+    ("subject", "tickets"),
+    [
+        ("AW: Re: [EXT] langsam [t-000017] (wichtig)", ["T-000017"]),
+        ("TR: [T-000001] lent [T-000002]", ["T-000002", "T-000001"]),
+        ("RIF: lento [ T-1234567 ]", ["T-1234567"]),
+        ("T-000017 without brackets", []),
+        ("[T-17] too short, [XT-000017]", []),
+        ("", []),
+    ],
+)
+def test_tickets_are_found_in_a_subject_the_last_one_first(subject: str, tickets: list[str]) -> None:
+    assert ticket_ids_in(subject) == tickets
+
+
+@pytest.mark.parametrize(
+    ("subject", "answer"),
+    [
+        ("It is slow", "Re: It is slow [T-000017]"),
+        ("Re: AW: TR: RIF: Fwd: It is slow [T-000017]", "Re: It is slow [T-000017]"),
+        ("Re[2]: It is slow [T-000003]", "Re: It is slow [T-000017]"),
+        ("Re:", "[T-000017]"),
+    ],
+)
+def test_the_subject_of_an_answer_has_one_re_and_one_ticket(subject: str, answer: str) -> None:
+    assert reply_subject("T-000017", subject) == answer
+    assert len(reply_subject("T-000017", "x" * 5_000)) < 250
+
+
+@pytest.mark.parametrize("subject", ["Reboot: it hangs", "Error: it hangs"])
+def test_a_subject_that_only_begins_like_an_answer_is_left_as_it_is(subject: str) -> None:
+    assert strip_subject(subject) == subject
+
+
+@pytest.mark.parametrize("severity", SEVERITIES)
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_published_name_of_a_severity_in_front_of_the_subject_sets_it(
+    severity: str, language: Language
+) -> None:
+    name = severity_names(language)[severity]
+    assert parse_severity(f"[{name}] app", (), OURS) == severity
+    assert parse_severity(f"[EXT] [{name}] app", (), OURS) == severity
+    assert parse_severity(f"Re: AW: [{name.upper()}] app [T-000001]", (), OURS) == severity
+
+
+@pytest.mark.parametrize("subject", ["down", "app [down]", "[downtime] app", "[] app", "(down) app"])
+def test_other_words_set_no_severity(subject: str) -> None:
+    assert parse_severity(subject, (), OURS) is None
+
+
+def test_the_address_with_a_plus_sets_the_severity_unless_the_subject_does() -> None:
+    assert parse_severity("x", ("boss@demo.example", "Support+Down@garant.example"), OURS) == "down"
+    assert parse_severity("x", ("support+modere@garant.example",), OURS) == "moderate"
+    assert parse_severity("x", ("other+down@garant.example", "support+down@demo.example"), OURS) is None
+    assert parse_severity("x", ("support+else@garant.example", OURS), OURS) is None
+    assert parse_severity("[limited] x", ("support+down@garant.example",), OURS) == "limited"

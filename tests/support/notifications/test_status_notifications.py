@@ -1,0 +1,181 @@
+"""Emails to subscribers of the status page: once each, in four languages, and one click ends them."""
+
+from __future__ import annotations
+
+from email import message_from_bytes
+from email.policy import default
+from typing import Any
+
+import httpx2 as httpx
+import pytest
+from sqlalchemy import Engine, update
+
+from services.support.email.writing.compose_email import compose_email
+from services.support.notifications.status_page import MOST_BOUNCES, write_status_email
+from services.support.settings import SupportSettings
+from services.support.tables import outgoing_emails
+from shared.contracts.support.requests.status_notifications import StatusNotification
+from shared.database import write_transaction
+from shared.locales.locale import LANGUAGES, Language
+from shared.time import parse_instant
+
+AT = "2026-11-24T15:21:00.000Z"
+NOW = parse_instant(AT)
+UNSUBSCRIBE = "https://status.acme.example/fr/unsubscribe/" + "t" * 60
+
+ABOUT: dict[str, dict[str, Any]] = {
+    "confirm": {
+        "confirm_url": "https://status.acme.example/fr/confirm/x",
+        "hours": 48,
+        "components": ["API"],
+    },
+    "change": {
+        "condition": "up",
+        "components": [{"name": "API", "at": AT, "lasted_ms": 8_100_000}, {"name": "Web", "at": AT}],
+    },
+    "incident": {
+        "title": "Slow answers",
+        "status": "identified",
+        "paragraphs": ["We found it.", "A fix is on its way."],
+        "at": AT,
+        "components": [],
+        "url": "https://status.acme.example/fr/incidents/i1/",
+    },
+    "maintenance": {"phase": "announced", "starts_at": AT, "ends_at": AT, "components": ["API"]},
+    "corrected": {"components": ["API"], "periods": ["2026-11-01", "2026-06"]},
+}
+
+
+def notification(
+    kind: str = "change", language: str = "fr", id: str = "news/1/s1", **more: Any
+) -> dict[str, Any]:
+    return {
+        "id": id,
+        "contact": "status-s1",
+        "to": "anna@demo.example",
+        "language": language,
+        "vendor": "Acme SA",
+        "product": "Acme Suite",
+        "zone": "Europe/Zurich",
+        "page_url": f"https://status.acme.example/{language}/",
+        "unsubscribe_url": "" if kind == "confirm" else UNSUBSCRIBE,
+        "about": {"kind": kind, **ABOUT[kind]},
+        **more,
+    }
+
+
+def compose(**values: Any) -> bytes:
+    wanted = StatusNotification.model_validate(notification(**values))
+    return compose_email(write_status_email(SupportSettings(), wanted, NOW))
+
+
+def read(**values: Any) -> Any:
+    """The email as Python's library reads it."""
+    return message_from_bytes(compose(**values), policy=default)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.parametrize("kind", ABOUT)
+def test_text_and_html_say_what_they_must(kind: str, language: Language) -> None:
+    email = read(kind=kind, language=language)
+    text = email.get_body(("plain",)).get_content()
+    html = email.get_body(("html",)).get_content().replace("\u00a0", " ").replace("&#39;", "'")
+    expected = {
+        "confirm": ("https://status.acme.example/fr/confirm/x", "48", "API"),
+        "change": ("API", "Web", "16:21", "2 h 15 min", f"https://status.acme.example/{language}/"),
+        "incident": ("Slow answers", "We found it.", "A fix is on its way.", "incidents/i1/", "16:21"),
+        "maintenance": ("API", "16:21", "24"),
+        "corrected": ("API", "2026"),
+    }[kind]
+    for value in expected:
+        assert value in text
+        assert value in html
+    assert ("Europe/Zurich" in text) == (kind != "confirm")
+    assert f'lang="{language}"' in html
+    assert "Acme Suite" in email["Subject"]
+    assert "{" not in text + email["Subject"]
+    assert "None" not in text
+    assert max(len(line) for line in text.splitlines() if "http" not in line) <= 76
+
+
+def test_maintenance_that_is_prolonged_does_not_begin_again() -> None:
+    prolonged = {"kind": "maintenance", **ABOUT["maintenance"], "phase": "running", "moved": True}
+    assert "maintenance window changed" in read(language="en", about=prolonged)["Subject"]
+
+
+def test_one_click_ends_a_subscription_that_was_confirmed() -> None:
+    email = read()
+    assert email["List-Unsubscribe"] == f"<{UNSUBSCRIBE}>"
+    assert email["List-Unsubscribe-Post"] == "List-Unsubscribe=One-Click"
+    assert (
+        f"\r\nList-Unsubscribe: <{UNSUBSCRIBE}>\r\n".encode() in compose()
+    )  # in one piece: machines read it
+    assert UNSUBSCRIBE in email.get_body(("plain",)).get_content()
+    unconfirmed = read(kind="confirm")
+    assert unconfirmed["List-Unsubscribe"] is unconfirmed["List-Unsubscribe-Post"] is None
+    plain = read(unsubscribe_url="http://status.acme.example/fr/unsubscribe/x")
+    assert plain["List-Unsubscribe-Post"] is None  # RFC 8058 wants https
+    assert email["Auto-Submitted"] == "auto-generated"
+
+
+def queue(http: httpx.Client, *notifications: dict[str, Any]) -> Any:
+    """What support answers to the status page."""
+    return http.post("/notifications", json={"notifications": notifications}).json()
+
+
+def set_state(engine: Engine, state: str) -> None:
+    with write_transaction(engine) as connection:
+        connection.execute(update(outgoing_emails).values(state=state))
+
+
+def test_a_notification_that_is_handed_over_again_is_sent_once(engine: Engine, http: httpx.Client) -> None:
+    both = [notification(), notification(id="news/1/s2", contact="status-s2", to="beat@demo.example")]
+    assert queue(http, *both) == [{"id": f"news/1/s{number}", "state": "waiting"} for number in (1, 2)]
+    set_state(engine, "accepted")
+    assert [answer["state"] for answer in queue(http, *both)] == ["accepted", "accepted"]
+    listed = http.get("/outbox").json()
+    assert sorted((email["id"], email["purpose"]) for email in listed) == [
+        ("news/1/s1", "status-change"),
+        ("news/1/s2", "status-change"),
+    ]
+
+
+def test_an_erased_subscriber_leaves_no_address_and_gets_nothing_again(http: httpx.Client) -> None:
+    queue(http, notification())
+    assert http.delete("/contacts/status-s1").json() == {"contact": "status-s1", "emails": 1}
+    assert queue(http, notification()) == [{"id": "news/1/s1", "state": "cancelled"}]
+    email = http.get("/outbox/news/1/s1").json()
+    assert (email["recipient"], email["text"], email["state"]) == (None, None, "cancelled")
+
+
+def test_a_subscriber_whose_emails_keep_bouncing_gets_no_more(engine: Engine, http: httpx.Client) -> None:
+    for number in range(MOST_BOUNCES):
+        queue(http, notification(id=f"news/{number}/s1"))
+    set_state(engine, "bounced")
+    assert queue(http, notification(id="news/9/s1")) == [{"id": "news/9/s1", "state": "bouncing"}]
+    assert len(http.get("/outbox").json()) == MOST_BOUNCES
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        {"to": "anna@demo.example, eve@evil.example"},
+        {"to": "anna@demo.example\r\nBcc: eve@evil.example"},
+        {"contact": "C-1"},
+        {"id": "quota/S-1\n"},
+        {"language": "rm"},
+        {"page_url": "javascript:alert(1)"},
+        {"unsubscribe_url": "https://a.example/\r\nBcc: eve@evil.example"},
+        {"about": {"kind": "change", "condition": "down", "components": [{"name": "x", "at": "today"}]}},
+        {"about": {"kind": "other"}},
+    ],
+    ids=lambda wrong: next(iter(wrong)),
+)
+def test_a_wrong_notification_is_refused_with_all_others_and_no_address_is_repeated(
+    http: httpx.Client, wrong: dict[str, Any]
+) -> None:
+    both = [notification(id="news/0/s1"), notification(**wrong)]
+    answer = http.post("/notifications", json={"notifications": both})
+    assert answer.status_code == 422
+    assert "eve@" not in answer.text
+    assert http.get("/outbox").json() == []
