@@ -19,9 +19,9 @@ from rich.console import Console
 from bench.row import Row
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
-from services.probe.check_result import SlotResults
-from services.probe.publisher import Publisher, encode_record
-from services.probe.spool import Spool
+from services.probe.checks.check_result import SlotResults
+from services.probe.results.publisher import Publisher, encode_record
+from services.probe.results.spool import Spool
 from shared.events import CheckOutcome
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

@@ -23,11 +23,11 @@ from prometheus_client import Counter
 
 from bench.row import Row
 from services.probe.agent import Agent
-from services.probe.config import Configuration
+from services.probe.configuration.agents_file import Configuration
 from services.probe.metrics import Metrics
-from services.probe.outbox import Outbox
-from services.probe.publisher import Publisher, encode_record
-from services.probe.spool import Spool
+from services.probe.results.outbox import Outbox
+from services.probe.results.publisher import Publisher, encode_record
+from services.probe.results.spool import Spool
 from shared.settings import KafkaSettings
 
 LISTENER = """

@@ -38,7 +38,7 @@ USES = {
         "f337eb359416",
         "tests/archive/test_other_producers.py",
     ),
-    "services/probe/web/http2.py": Use(
+    "services/probe/checks/web/http2.py": Use(
         "_initialize_content_length", ("h2.stream",), "a52bed21bc71", "tests/probe/web"
     ),
     "services/sla/runtime/consumer_group.py": Use(
@@ -142,7 +142,7 @@ USES = {
     ),
 }
 STANDARD_LIBRARY = {
-    "services/probe/web/tls.py": {"_sslobj"},
+    "services/probe/checks/web/tls.py": {"_sslobj"},
     "services/sla/audit/worker_processes.py": {"_forkserver", "_resource_tracker", "_stop"},
 }
 """Python cannot be pinned; tests/probe/web reads real certificate chains, and tests/audit stops helpers."""

@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from cli.local.settings import LocalSettings
-from services.probe.config import load
+from services.probe.configuration.agents_file import load
 from shared.runtime.settings_file import SETTINGS_FILE, read_settings_file, update_settings_file
 from shared.security.private_files import create_atomically, write_atomically
 from shared.user_input.yaml_text import ConfigurationInvalid

@@ -263,8 +263,8 @@ def check_targets(config: Path, location: str | None) -> None:
     Exit status 0 if all are up, 1 if not, and 2 if the configuration has a mistake.
     """
     from services.probe.check_runner import check_once
-    from services.probe.config import load
-    from services.probe.icmp import PingNotPermitted, open_socket
+    from services.probe.checks.icmp import PingNotPermitted, open_socket
+    from services.probe.configuration.agents_file import load
     from shared.runtime import logs
     from shared.user_input.yaml_text import ConfigurationInvalid
 

@@ -19,9 +19,9 @@ from pathlib import Path
 import click
 
 from cli.format1.events import convert_event
-from services.probe.check_result import SlotResults
-from services.probe.publisher import WaitingEvent, encode_record
-from services.probe.spool import Spool, has_unconverted_records, split_records
+from services.probe.checks.check_result import SlotResults
+from services.probe.results.publisher import WaitingEvent, encode_record
+from services.probe.results.spool import Spool, has_unconverted_records, split_records
 from shared.errors import OperatorError
 from shared.events import CheckOutcome, ProbeResult, TargetDeclared
 from shared.events.codec import Undecodable, decode_event

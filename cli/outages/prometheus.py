@@ -31,7 +31,7 @@ def import_prometheus(
     """
     from cli.outages.prometheus_history import choose_source, list_targets, read_history
     from cli.outages.review import review_and_import
-    from services.probe.config import load
+    from services.probe.configuration.agents_file import load
 
     period = read_period(observed_from, observed_until, zone)
     configuration = load(config)

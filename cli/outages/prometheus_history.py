@@ -13,10 +13,10 @@ import click
 import msgspec
 
 from cli.commands.output import one_line
-from services.probe.config import Configuration, Target
-from services.probe.configured_targets import read_target
+from services.probe.configuration.agents_file import Configuration, Target
+from services.probe.configuration.configured_targets import read_target
+from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.client import QueryFailed
-from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.history import TargetHistory
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused

@@ -17,7 +17,7 @@ from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_home import check_home_files
 from cli.platform.check_outside import OutsideSystem, configured_systems, try_systems
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
-from services.probe.config import load
+from services.probe.configuration.agents_file import load
 from shared.database import (
     POOL_SIZE,
     DatabaseConfig,

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cli.platform.check_settings import ServiceInputs
-from services.probe.config import Configuration
-from services.probe.web.authorities import list_authorities
+from services.probe.configuration.agents_file import Configuration
+from services.probe.configuration.authorities import list_authorities
 from services.support.email.server_certificates import list_mail_servers
 from services.support.settings import SupportSettings
 from shared.clock import wall_clock

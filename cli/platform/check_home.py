@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pydantic_settings import BaseSettings
 
-from services.probe.config import load as load_probes
+from services.probe.configuration.agents_file import load as load_probes
 from services.status.site.config import load as load_page
 from shared.runtime import logs
 from shared.runtime.settings_file import SETTINGS_FILE, read_settings_file

@@ -13,7 +13,7 @@ from cli.platform.check_settings import Secrets, ServiceInputs
 from services.billing.settings import BillingSettings
 from services.billing.transfers.connectors.registry import CONNECTORS
 from services.console.settings import ConsoleSettings
-from services.probe.config import Configuration
+from services.probe.configuration.agents_file import Configuration
 from services.support.settings import SupportSettings
 from shared.errors import OperatorError
 from shared.runtime.diagnosis import Diagnosis

@@ -20,15 +20,15 @@ from typing import NamedTuple
 
 import structlog
 
-from services.probe.check_notices import CheckNotices
-from services.probe.check_result import OUT_OF_TIME, CheckResult, SlotResults
 from services.probe.check_runner import CheckRunner, Probe, probes_of, reference_probes
-from services.probe.config import Configuration, Http, Target
+from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, SlotResults
+from services.probe.checks.tcp import Connect
+from services.probe.configuration.agents_file import Configuration, Http, Target
 from services.probe.metrics import Metrics
 from services.probe.prometheus.reader import PrometheusReader
-from services.probe.references import FailureReview, judge_round
+from services.probe.results.check_notices import CheckNotices
+from services.probe.results.references import FailureReview, judge_round
 from services.probe.schedule import Schedule, SlotClock, max_delay_ms
-from services.probe.tcp import Connect
 from shared.events import CheckOutcome
 from shared.time import DAY, SECOND, Instant
 

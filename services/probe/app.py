@@ -15,18 +15,18 @@ import structlog
 
 from services.probe.agent import Agent
 from services.probe.check_runner import probes_of
-from services.probe.config import Configuration, load
-from services.probe.configured_targets import TargetReader, merge_targets, read_target
-from services.probe.declarations import Declarations
+from services.probe.checks.icmp import PingNotPermitted, open_socket
+from services.probe.configuration.agents_file import Configuration, load
+from services.probe.configuration.authorities import list_authorities
+from services.probe.configuration.configured_targets import TargetReader, merge_targets, read_target
 from services.probe.health import application, server
-from services.probe.icmp import PingNotPermitted, open_socket
 from services.probe.metrics import Metrics
-from services.probe.outbox import Outbox
 from services.probe.prometheus.request_feed import RequestFeed
-from services.probe.publisher import Publisher, encode_record
+from services.probe.results.declarations import Declarations
+from services.probe.results.outbox import Outbox
+from services.probe.results.publisher import Publisher, encode_record
+from services.probe.results.spool import Spool, has_unconverted_records
 from services.probe.schedule import SlotClock
-from services.probe.spool import Spool, has_unconverted_records
-from services.probe.web.authorities import list_authorities
 from shared.errors import OperatorError
 from shared.events import TargetConfigured
 from shared.runtime.stop_signal import on_stop_signal

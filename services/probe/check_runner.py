@@ -9,16 +9,16 @@ from typing import NamedTuple
 
 import structlog
 
-from services.probe import http
-from services.probe.addresses import Address, AddressRefused, Resolver, is_name, literal
-from services.probe.check_result import OUT_OF_TIME, CheckResult, LookupFailed
-from services.probe.config import Configuration, Http, Icmp, Target, Tcp
-from services.probe.host_names import ascii_host
-from services.probe.icmp import Pinger, PingNotPermitted
-from services.probe.prometheus.config import PrometheusLocation
+from services.probe.checks import http
+from services.probe.checks.addresses import Address, AddressRefused, Resolver, is_name, literal
+from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, LookupFailed
+from services.probe.checks.host_names import ascii_host
+from services.probe.checks.icmp import Pinger, PingNotPermitted
+from services.probe.checks.tcp import TcpProber
+from services.probe.configuration.agents_file import Configuration, Http, Icmp, Target, Tcp
+from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.queries import CheckQuery, query_of_check
 from services.probe.prometheus.reader import PrometheusReader
-from services.probe.tcp import TcpProber
 
 log = structlog.get_logger()
 

@@ -13,8 +13,8 @@ from starlette.routing import Route
 
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
-from services.probe.outbox import Outbox
 from services.probe.prometheus.request_feed import RequestFeed
+from services.probe.results.outbox import Outbox
 from shared.runtime.health import Server
 from shared.security.proxies import refuse_public
 from shared.web.limits import limit_bodies

@@ -6,7 +6,7 @@ import re
 
 import yaml
 
-from services.probe.config import load as load_agents
+from services.probe.configuration.agents_file import load as load_agents
 from services.status.site.config import load as load_page
 from tests.chart.rendering import CHART, ROOT, named, refusal, run
 

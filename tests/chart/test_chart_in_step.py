@@ -23,7 +23,7 @@ from cli.local.trial import TrialSettings
 from services.billing.settings import BillingSettings
 from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
-from services.probe.config import load as load_probes
+from services.probe.configuration.agents_file import load as load_probes
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.settings import SlaSettings
 from services.status.settings import StatusSettings

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from services.probe.config import parse
+from services.probe.configuration.agents_file import parse
 from tests.chart.rendering import named, render
 from tests.probe.test_request_counts import QUERIES
 

@@ -13,9 +13,9 @@ from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias
 
 from cli.local.ports import HOST, free_port
-from services.probe.check_result import SlotResults
-from services.probe.publisher import WaitingEvent, decode_record, encode_record
-from services.probe.spool import Spool
+from services.probe.checks.check_result import SlotResults
+from services.probe.results.publisher import WaitingEvent, decode_record, encode_record
+from services.probe.results.spool import Spool
 from shared.contracts.client import send_request
 from shared.events import CheckOutcome, ProbeEvent, ProbeResults, TargetDeclared
 from shared.events.codec import decode_probe_event

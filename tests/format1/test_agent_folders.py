@@ -15,8 +15,8 @@ import pytest
 
 from cli.format1.agent_folders import convert_agent_folder, is_old_agent_folder
 from cli.local.ports import free_port
-from services.probe.publisher import WaitingEvent, decode_record
-from services.probe.spool import Spool
+from services.probe.results.publisher import WaitingEvent, decode_record
+from services.probe.results.spool import Spool
 from shared.errors import OperatorError
 from shared.events import TargetDeclared
 from shared.events.codec import encode

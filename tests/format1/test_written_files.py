@@ -7,8 +7,8 @@ import json
 import pytest
 
 from cli.publish import Unpublishable, read_events
-from services.probe import config
-from services.probe.declarations import declaration
+from services.probe.configuration import agents_file as config
+from services.probe.results.declarations import declaration
 from services.status.site import config as page_config
 from shared.events.codec import encode
 from tests.format1.old_installation import FIXTURE

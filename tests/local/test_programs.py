@@ -13,7 +13,7 @@ from cli.local.empty.installation import check_home, is_marked_empty
 from cli.local.programs import ProbesInvalid, garant_programs
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
-from services.probe.config import load as load_probes
+from services.probe.configuration.agents_file import load as load_probes
 from services.status.site.config import load
 from tests.garant_up import garant_in
 

@@ -30,8 +30,8 @@ from structlog.testing import CapturingLogger
 
 from cli.platform.check import check_watched
 from cli.platform.permissions import all_grants, apply_grants
-from services.probe.check_result import SlotResults
-from services.probe.publisher import Publisher, encode_record
+from services.probe.checks.check_result import SlotResults
+from services.probe.results.publisher import Publisher, encode_record
 from services.sla.audit.evidence.replay_file import fetch_evidence
 from services.sla.audit.explain.quick_explanation import explain_progressively
 from shared.errors import OperatorError

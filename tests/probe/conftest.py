@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from services.probe import addresses
-from services.probe.name_servers import query
+from services.probe.checks import addresses
+from services.probe.checks.name_servers import query
 from tests.probe.name_server import NameServer
 
 

@@ -7,9 +7,9 @@ import socket
 
 import pytest
 
-from services.probe import addresses
-from services.probe.addresses import AddressRefused, Resolver, literal, refusal
-from services.probe.check_result import LookupFailed
+from services.probe.checks import addresses
+from services.probe.checks.addresses import AddressRefused, Resolver, literal, refusal
+from services.probe.checks.check_result import LookupFailed
 from tests.probe.name_server import NameServer
 
 NEVER = [

@@ -16,8 +16,8 @@ import trustme
 from prometheus_client import generate_latest
 
 from services.probe.agent import Agent
-from services.probe.check_result import SlotResults
-from services.probe.config import Configuration
+from services.probe.checks.check_result import SlotResults
+from services.probe.configuration.agents_file import Configuration
 from services.probe.metrics import Metrics
 from shared.events import ProbeResult
 from tests.waiting import until

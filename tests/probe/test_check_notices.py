@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from structlog.testing import capture_logs
 
-from services.probe.check_notices import CheckNotices
-from services.probe.check_result import CheckResult
 from services.probe.check_runner import CheckRunner
+from services.probe.checks.check_result import CheckResult
 from services.probe.metrics import Metrics
+from services.probe.results.check_notices import CheckNotices
 from tests.probe.test_agent import configuration, running
 
 KEY = ("app", "https:/")

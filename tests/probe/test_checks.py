@@ -17,12 +17,12 @@ from pathlib import Path
 import pytest
 import trustme
 
-from services.probe import addresses
-from services.probe.addresses import Resolver
-from services.probe.check_result import CheckResult, failure
 from services.probe.check_runner import CheckRunner, Probe
-from services.probe.config import Http, Icmp, Tcp
-from services.probe.icmp import PingNotPermitted, open_socket
+from services.probe.checks import addresses
+from services.probe.checks.addresses import Resolver
+from services.probe.checks.check_result import CheckResult, failure
+from services.probe.checks.icmp import PingNotPermitted, open_socket
+from services.probe.configuration.agents_file import Http, Icmp, Tcp
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
@@ -336,7 +336,7 @@ async def test_without_permission_a_ping_is_unknown_and_the_settings_are_named(
     def refuse(*_: object) -> socket.socket:
         raise PermissionError(errno.EPERM, "Operation not permitted")
 
-    monkeypatch.setattr("services.probe.icmp.socket.socket", refuse)
+    monkeypatch.setattr("services.probe.checks.icmp.socket.socket", refuse)
     with pytest.raises(PingNotPermitted, match=r"net\.ipv4\.ping_group_range.*CAP_NET_RAW"):
         open_socket(socket.AF_INET)
     monkeypatch.undo()

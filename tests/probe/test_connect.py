@@ -11,10 +11,10 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from services.probe.addresses import Address
-from services.probe.check_result import NO_IPV6, NO_ROUTE, failure
-from services.probe.connect import attempt_delay_s, connect_first, interleave_families
-from services.probe.tcp import TcpProber
+from services.probe.checks.addresses import Address
+from services.probe.checks.check_result import NO_IPV6, NO_ROUTE, failure
+from services.probe.checks.connect import attempt_delay_s, connect_first, interleave_families
+from services.probe.checks.tcp import TcpProber
 from tests.waiting import until
 
 

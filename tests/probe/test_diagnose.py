@@ -8,10 +8,10 @@ import socket
 import pytest
 
 from services.probe import diagnose as module
-from services.probe.config import Configuration
+from services.probe.checks.icmp import PingNotPermitted
+from services.probe.checks.name_servers import query
+from services.probe.configuration.agents_file import Configuration
 from services.probe.diagnose import diagnose
-from services.probe.icmp import PingNotPermitted
-from services.probe.name_servers import query
 from tests.probe.test_prometheus import HIDDEN, configuration, serving
 
 

@@ -12,14 +12,14 @@ from contextlib import closing
 import pytest
 import trustme
 
-from services.probe import addresses
-from services.probe.addresses import Resolver, is_name, literal
-from services.probe.check_result import TIMEOUT
 from services.probe.check_runner import CheckRunner, Probe
-from services.probe.config import Http, Tcp
-from services.probe.host_names import ascii_host
-from services.probe.name_servers import control, query
-from services.probe.name_servers.query import ResolverConfiguration
+from services.probe.checks import addresses
+from services.probe.checks.addresses import Resolver, is_name, literal
+from services.probe.checks.check_result import TIMEOUT
+from services.probe.checks.host_names import ascii_host
+from services.probe.checks.name_servers import control, query
+from services.probe.checks.name_servers.query import ResolverConfiguration
+from services.probe.configuration.agents_file import Http, Tcp
 from tests.probe.name_server import KNOWN, NameServer
 
 APP = {"app.example.": {"A": ["127.0.0.1"]}}

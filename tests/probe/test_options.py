@@ -6,10 +6,10 @@ import pytest
 import trustme
 from structlog.testing import capture_logs
 
-from services.probe.config import Configuration, Http, parse
-from services.probe.configured_targets import merge_targets, read_target
-from services.probe.declarations import declaration
-from services.probe.request_headers import SecretUnavailable
+from services.probe.checks.request_headers import SecretUnavailable
+from services.probe.configuration.agents_file import Configuration, Http, parse
+from services.probe.configuration.configured_targets import merge_targets, read_target
+from services.probe.results.declarations import declaration
 from shared.events.codec import decode_target, encode
 from shared.targets.check_options import is_secret_header, read_certificates
 from shared.targets.checks import parse_check

@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from services.probe.outbox import Outbox
-from services.probe.spool import Spool
+from services.probe.results.outbox import Outbox
+from services.probe.results.spool import Spool
 from tests.waiting import until
 
 

@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
-from services.probe import icmp
-from services.probe.addresses import Address
+from services.probe.checks import icmp
+from services.probe.checks.addresses import Address
 
 FIRST, SECOND = (Address(socket.AF_INET, (f"127.0.0.{number}", 0), True) for number in (1, 2))
 IPV6 = Address(socket.AF_INET6, ("::1", 0, 0, 0), True)

@@ -18,10 +18,10 @@ from hypothesis import strategies as st
 from structlog.testing import capture_logs
 
 from services.probe.app import check_location
-from services.probe.check_result import CheckResult
 from services.probe.check_runner import check_once, probes_of
-from services.probe.config import Configuration, parse
-from services.probe.prometheus.config import RequestQueries
+from services.probe.checks.check_result import CheckResult
+from services.probe.configuration.agents_file import Configuration, parse
+from services.probe.configuration.prometheus import RequestQueries
 from services.probe.prometheus.readings import Reading, read_series, unknown
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 from services.sla.projections.states.state_confirmation import Effects, TargetStatus, apply_slot

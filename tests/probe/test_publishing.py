@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from cli.local.ports import free_port
-from services.probe.publisher import WaitingEvent, decode_record
+from services.probe.results.publisher import WaitingEvent, decode_record
 from shared.events import ProbeResults, TargetDeclared
 from shared.events.codec import decode_probe_event, encode
 from shared.kafka.blocking_reader import Record, read_topic

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from services.probe.check_result import CheckResult
-from services.probe.references import FailureReview, Round, judge_round
+from services.probe.checks.check_result import CheckResult
+from services.probe.results.references import FailureReview, Round, judge_round
 
 UP, DOWN = CheckResult("up", 10), CheckResult("down", error="timeout")
 NO_ANSWER = CheckResult("down", error="dns: no answer")

@@ -5,7 +5,7 @@ from math import inf, nan
 
 import pytest
 
-from services.probe.config import parse
+from services.probe.configuration.agents_file import parse
 from services.probe.prometheus import request_feed
 from services.probe.prometheus.request_counts import read_counts
 from services.probe.prometheus.request_feed import RequestFeed

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from services.probe.spool import Spool
+from services.probe.results.spool import Spool
 
 
 def spool(home: Path, **options: int | float) -> Spool:

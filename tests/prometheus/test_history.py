@@ -5,7 +5,7 @@ import yaml
 
 from cli.outages.prometheus_history import choose_source, read_history
 from services.probe.check_runner import probes_of
-from services.probe.config import Configuration
+from services.probe.configuration.agents_file import Configuration
 from services.probe.prometheus.client import MAX_POINTS, QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.reader import PrometheusReader

@@ -10,7 +10,7 @@ import pytest
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
-from services.probe.config import load
+from services.probe.configuration.agents_file import load
 from services.probe.diagnose import diagnose
 from shared.calendar import local_date
 from shared.clock import wall_clock

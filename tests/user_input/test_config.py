@@ -10,7 +10,7 @@ import yaml
 from shared.yaml_files import parse_mapping
 
 from services.billing.customers.parties import read_seller
-from services.probe import config as probes
+from services.probe.configuration import agents_file as probes
 from services.status.site import config as page_config
 from shared.user_input.yaml_text import MAX_FILE_BYTES, MAX_LINE_LENGTH, ConfigurationInvalid
 

@@ -6,9 +6,9 @@ import base64
 import os
 from pathlib import Path
 
-from services.probe.http import tls_context
+from services.probe.checks.http import tls_context
+from services.probe.configuration.prometheus import Header, PrometheusLocation, Secret
 from services.probe.prometheus.client import PrometheusServer, QueryFailed
-from services.probe.prometheus.config import Header, PrometheusLocation, Secret
 
 
 def load_server(source: PrometheusLocation) -> PrometheusServer:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from services.probe.check_result import Outcome
-from services.probe.config import Target
+from services.probe.checks.check_result import Outcome
+from services.probe.configuration.agents_file import Target
+from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.client import run_query, split_range
-from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times, narrow_query, query_of_check
 from services.probe.prometheus.readings import group_series, read_series, select_series

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from services.probe.config import Http, Icmp, Target, Tcp
+from services.probe.configuration.agents_file import Http, Icmp, Target, Tcp
+from services.probe.configuration.prometheus import MATCHERS, SELECTOR, STRING, PrometheusLocation
 from services.probe.prometheus.client import quote_string
-from services.probe.prometheus.config import MATCHERS, SELECTOR, STRING, PrometheusLocation
 
 PART = "garant_part"
 """The label that tells a series' value from the time of its sample and from the duration of its probe."""

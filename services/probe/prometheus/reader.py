@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import structlog
 
-from services.probe.check_result import CheckResult
+from services.probe.checks.check_result import CheckResult
 from services.probe.prometheus.client import QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times

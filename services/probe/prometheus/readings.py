@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from services.probe.check_result import CheckResult
+from services.probe.checks.check_result import CheckResult
 from services.probe.prometheus.client import Series
 from services.probe.prometheus.queries import PART, CheckQuery
 from shared.time import DAY

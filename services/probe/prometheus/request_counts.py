@@ -7,8 +7,8 @@ from collections.abc import Container, Iterable, Mapping
 
 from msgspec import Struct
 
+from services.probe.configuration.prometheus import RequestQueries
 from services.probe.prometheus.client import PrometheusServer, run_query
-from services.probe.prometheus.config import RequestQueries
 from shared.events import RequestsCounted
 from shared.time import Instant
 

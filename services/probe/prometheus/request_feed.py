@@ -13,8 +13,8 @@ from pathlib import Path
 
 import structlog
 
-from services.probe.config import Configuration
-from services.probe.prometheus.config import PrometheusLocation, RequestQueries
+from services.probe.configuration.agents_file import Configuration
+from services.probe.configuration.prometheus import PrometheusLocation, RequestQueries
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.request_counts import Counts, fetch_sums, read_counts
 from shared.choices import COUNTS_WARNING

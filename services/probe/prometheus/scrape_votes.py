@@ -8,7 +8,7 @@ is changed.
 
 from __future__ import annotations
 
-from services.probe.check_result import CheckResult, Outcome
+from services.probe.checks.check_result import CheckResult, Outcome
 from services.probe.prometheus.queries import CheckQuery
 from services.probe.prometheus.readings import Reading, unknown
 

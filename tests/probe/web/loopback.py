@@ -9,7 +9,7 @@ import time
 
 import hpack
 
-from services.probe.addresses import Address
+from services.probe.checks.addresses import Address
 
 PAGE = b"<!doctype html><html><title>App</title><body>Welcome</body></html>"
 

@@ -10,8 +10,8 @@ import certifi
 import pytest
 import trustme
 
-from services.probe.config import Configuration
-from services.probe.web.authorities import list_authorities
+from services.probe.configuration.agents_file import Configuration
+from services.probe.configuration.authorities import list_authorities
 from shared.security.certificate_sources import CertificateFile, TlsServer, list_common_sources
 from shared.security.certificate_watch import Expiry, read_expiries
 from shared.time import DAY

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from services.probe.config import load as load_probes
+from services.probe.configuration.agents_file import load as load_probes
 from services.status.site.config import EXAMPLE, add_components, load, parse
 from shared.events import TargetConfigured
 from shared.locales.locale import LANGUAGES

@@ -13,8 +13,8 @@ from cli.outages.prometheus_history import list_targets
 from services.console.screens.targets.check_options import READERS
 from services.console.screens.targets.reasons import _REASONS
 from services.console.screens.targets.screen import describe_result
-from services.probe.config import Configuration, Http, Icmp, Target, Tcp
-from services.probe.configured_targets import read_target
+from services.probe.configuration.agents_file import Configuration, Http, Icmp, Target, Tcp
+from services.probe.configuration.configured_targets import read_target
 from shared.contracts.status.checks import ProbeOptions
 from shared.contracts.status.requests.targets import NewTarget
 from shared.events import CheckOptions

@@ -1,0 +1,125 @@
+"""Connects to whichever of a name's addresses answers first, as browsers do (Happy Eyeballs, RFC 8305)."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import math
+import os
+import socket
+from collections import deque
+from collections.abc import Iterable
+from itertools import zip_longest
+
+from services.probe.checks.addresses import Address
+from services.probe.checks.check_result import NO_IPV6, NO_ROUTE
+
+_ATTEMPT_DELAY_S = 0.25
+_MIN_ATTEMPT_DELAY_S = 0.01
+"""Both as in section 5 of the RFC."""
+_SHORTAGES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.EAGAIN, errno.ENOMEM, errno.EADDRNOTAVAIL)
+_WITHOUT_IPV6 = (errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
+_NOT_FROM_HERE = (NO_IPV6, NO_ROUTE, errno.EACCES, errno.EPERM)
+
+
+async def connect_first(
+    addresses: Iterable[Address], within_s: float = math.inf
+) -> tuple[socket.socket, Address]:
+    """Returns a connected, non-blocking socket, which the caller closes, and its address.
+
+    The next address is tried when one has failed or been silent for a moment; earlier attempts go on. The
+    caller sets the timeout, and gives it as `within_s` so that every address gets its turn. Raises the
+    OSError that says most; `check_result.failure` knows its errno.
+    """
+    loop = asyncio.get_running_loop()
+    untried = deque(interleave_families(addresses))
+    delay_s = attempt_delay_s(len(untried), within_s)
+    attempts: dict[socket.socket, Address] = {}
+    faults: list[int] = []
+    changed = asyncio.Event()
+    answered: list[socket.socket] = []
+
+    def note_answer(attempt: socket.socket) -> None:
+        loop.remove_writer(attempt.fileno())
+        answered.append(attempt)
+        changed.set()
+
+    try:
+        while untried or attempts:
+            if untried:
+                address = untried.popleft()
+                try:
+                    attempt = _start_connect(address)
+                except OSError as error:
+                    faults.append(fault_at_start(error.errno, address.family))
+                    if (
+                        faults[-1] in _SHORTAGES
+                    ):  # the address that cannot be tried may be the one that serves
+                        raise
+                    continue
+                attempts[attempt] = address
+                loop.add_writer(attempt.fileno(), note_answer, attempt)
+            next_turn = loop.call_later(delay_s, changed.set) if untried else None
+            await changed.wait()
+            changed.clear()
+            if next_turn is not None:
+                next_turn.cancel()
+            while answered:
+                attempt = answered.pop(0)
+                address = attempts.pop(attempt)
+                number = attempt.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                if not number:
+                    return attempt, address
+                attempt.close()
+                faults.append(number)
+    finally:
+        for attempt in attempts:
+            loop.remove_writer(attempt.fileno())
+            attempt.close()
+    number = most_telling(faults)
+    raise OSError(number, os.strerror(number) if number > 0 else "No route from this machine")
+
+
+def _start_connect(address: Address) -> socket.socket:
+    attempt = socket.socket(address.family, socket.SOCK_STREAM)
+    attempt.setblocking(False)
+    number = attempt.connect_ex(address.sockaddr)
+    if number not in (0, errno.EINPROGRESS):
+        attempt.close()
+        raise OSError(number, os.strerror(number))
+    return attempt
+
+
+def interleave_families(addresses: Iterable[Address]) -> list[Address]:
+    """Returns the addresses with IPv6 and IPv4 taking turns, so that a dead family costs one attempt."""
+    families: dict[int, list[Address]] = {}
+    for address in addresses:
+        families.setdefault(address.family, []).append(address)
+    return [one for turn in zip_longest(*families.values()) for one in turn if one is not None]
+
+
+def attempt_delay_s(attempts: int, within_s: float) -> float:
+    """How long an attempt has to itself (s). The last one begins with half of `within_s` left, if it can."""
+    return max(_MIN_ATTEMPT_DELAY_S, min(_ATTEMPT_DELAY_S, within_s / 2 / max(1, attempts - 1)))
+
+
+def fault_at_start(number: int | None, family: int) -> int:
+    """Returns what the errno `number` means when it came before a packet had left this machine.
+
+    "Network unreachable" is then the word of this machine's routing table, and says nothing of the target.
+    """
+    if family == socket.AF_INET6 and number in _WITHOUT_IPV6:
+        return NO_IPV6
+    if number in (errno.ENETUNREACH, errno.ENETDOWN):
+        return NO_ROUTE
+    return number or errno.EIO
+
+
+def most_telling(faults: Iterable[int]) -> int:
+    """Returns the errno to report when every address has failed: a shortage here first, since the address
+    that was not tried may serve; last the fact that this machine cannot reach some of the addresses."""
+    return min(
+        faults,
+        key=lambda number: (number not in _SHORTAGES, number in _NOT_FROM_HERE, number != errno.ECONNREFUSED),
+        default=errno.ETIMEDOUT,
+    )

@@ -1,0 +1,206 @@
+"""TCP checks, thousands at once: non-blocking sockets on a selector of their own.
+
+A connection that is accepted is up, even if it is reset afterwards; refused, unreachable or late is down.
+There is no task and no timer for each check: a burst is prepared before its slot, started together, and
+expires together. That keeps starts close to their slot: see docs/reference/benchmarks.md.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import selectors
+import socket
+import struct
+import sys
+import time
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from services.probe.checks.addresses import Address
+from services.probe.checks.check_result import TIMEOUT, CheckResult, failure
+from services.probe.checks.connect import attempt_delay_s, fault_at_start, interleave_families, most_telling
+
+Done = Callable[[CheckResult, float], None]
+"""Called with the result, and with when the connect was started (monotonic seconds)."""
+
+# Connections are closed with a reset: otherwise all ports would soon be in TIME_WAIT.
+_RESET_ON_CLOSE = struct.pack("ii", 1, 0)
+_TCP_INFO_RTT = 68
+_STARTED = (0, errno.EINPROGRESS)
+
+
+class Connect:
+    """One connect. It is prepared, then started, and `done` is called once."""
+
+    __slots__ = ("_done", "_socket", "address", "fault", "started_ns")
+
+    def __init__(self, address: Address, done: Done) -> None:
+        self.address = address
+        self._done = done
+        self.started_ns = 0
+        self.fault: int | None = None
+        self._socket: socket.socket | None = None
+        try:
+            self._socket = socket.socket(address.family, socket.SOCK_STREAM)
+            self._socket.setblocking(False)
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
+        except OSError as error:
+            self.fault = fault_at_start(error.errno, address.family)
+
+    def start(self) -> None:
+        """Starts connecting. A failure at this point is reported when the connect is registered."""
+        self.started_ns = time.monotonic_ns()
+        if self._socket is not None:
+            number = self._socket.connect_ex(self.address.sockaddr)
+            if number not in _STARTED:
+                self.fault = fault_at_start(number, self.address.family)
+
+    def register(self, selector: selectors.BaseSelector) -> bool:
+        """Waits for the answer on `selector`. Returns False if the connect has failed already."""
+        if self.fault is not None or self._socket is None:
+            return False
+        selector.register(self._socket, selectors.EVENT_WRITE, self)
+        return True
+
+    def result(self) -> CheckResult:
+        """Returns the result, once there is an answer."""
+        if self._socket is None:
+            return failure(self.fault, self.address.local)
+        number = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if number:
+            self.fault = number
+            return failure(number, self.address.local)
+        return CheckResult("up", _rtt_us(self._socket, self.started_ns), None, self.address.local)
+
+    def finish(self, result: CheckResult) -> None:
+        """Reports the result. Called once."""
+        self._done(result, self.started_ns / 1e9)
+
+    def close(self, selector: selectors.BaseSelector | None = None) -> None:
+        """Closes the socket. A second call does nothing."""
+        if self._socket is not None:
+            if selector is not None:
+                selector.unregister(self._socket)
+            self._socket.close()
+            self._socket = None
+
+    @property
+    def open(self) -> bool:
+        """Whether the answer is still awaited."""
+        return self._socket is not None
+
+
+class TcpProber:
+    """The connects in flight. It belongs to the event loop on which it was created."""
+
+    def __init__(self) -> None:
+        self._closed = False
+        self._loop = asyncio.get_running_loop()
+        self._selector = selectors.DefaultSelector()
+        self._loop.add_reader(self._selector_fd(), self._answered)
+
+    def _selector_fd(self) -> int:
+        selector: Any = self._selector
+        return int(selector.fileno())
+
+    def watch(self, connects: Iterable[Connect], timeout_s: float) -> None:
+        """Waits for the answers to connects just started. Without one in `timeout_s` they are down."""
+        waiting = []
+        for connect in connects:
+            if connect.register(self._selector):
+                waiting.append(connect)
+            else:
+                result = failure(connect.fault, connect.address.local)
+                connect.close()
+                connect.finish(result)
+        if waiting:
+            self._loop.call_later(timeout_s, self._expire, waiting)
+
+    async def check(self, addresses: Iterable[Address], timeout_s: float) -> CheckResult:
+        """Connects to the first of `addresses` that answers, within `timeout_s` for all of them."""
+        race = _Race(self, self._loop, interleave_families(addresses), timeout_s)
+        try:
+            return await race.result
+        finally:
+            race.close(None if self._closed else self._selector)
+
+    def _answered(self) -> None:
+        if self._closed:
+            return
+        for key, _ in self._selector.select(0):
+            connect: Connect = key.data
+            result = connect.result()
+            connect.close(self._selector)
+            connect.finish(result)
+
+    def _expire(self, waiting: list[Connect]) -> None:
+        # Answers that have arrived count, however late the event loop notices them.
+        self._answered()
+        for connect in waiting:
+            if connect.open and not self._closed:
+                connect.close(self._selector)
+                connect.finish(TIMEOUT._replace(local=connect.address.local))
+
+    def close(self) -> None:
+        """Stops waiting. No more results are reported."""
+        self._closed = True
+        self._loop.remove_reader(self._selector_fd())
+        for key in list(self._selector.get_map().values()):
+            key.data.close()
+        self._selector.close()
+
+
+class _Race:
+    """What `connect.connect_first` does, but with no task and on the prober's selector: most names have
+    several addresses, and an agent makes thousands of these checks a second."""
+
+    def __init__(
+        self, prober: TcpProber, loop: asyncio.AbstractEventLoop, addresses: list[Address], timeout_s: float
+    ) -> None:
+        self.result: asyncio.Future[CheckResult] = loop.create_future()
+        self._prober, self._loop, self._addresses = prober, loop, addresses
+        self._deadline = loop.time() + timeout_s
+        self._delay_s = attempt_delay_s(len(addresses), timeout_s)
+        self._connects: list[Connect] = []
+        self._next_turn: asyncio.Handle | None = None
+        if addresses:
+            self._try_next()
+        else:
+            self.result.set_result(TIMEOUT)
+
+    def _try_next(self) -> None:
+        connect = Connect(self._addresses[len(self._connects)], self._ended)
+        self._connects.append(connect)
+        is_last = len(self._connects) == len(self._addresses)
+        self._next_turn = None if is_last else self._loop.call_later(self._delay_s, self._try_next)
+        connect.start()
+        self._prober.watch([connect], self._deadline - self._loop.time())
+
+    def _ended(self, result: CheckResult, _started: float) -> None:
+        if self.result.done():
+            return
+        if self._next_turn is not None:
+            self._next_turn.cancel()
+        if result.outcome == "up":
+            self.result.set_result(result)
+        elif self._next_turn is not None and self._loop.time() < self._deadline:
+            self._next_turn = self._loop.call_soon(self._try_next)
+        elif not any(connect.open for connect in self._connects):
+            fault = most_telling(connect.fault or errno.ETIMEDOUT for connect in self._connects)
+            self.result.set_result(failure(fault, all(address.local for address in self._addresses)))
+
+    def close(self, selector: selectors.BaseSelector | None) -> None:
+        if self._next_turn is not None:
+            self._next_turn.cancel()
+        while self._connects:
+            self._connects.pop().close(selector)
+
+
+def _rtt_us(connected: socket.socket, started_ns: int) -> int:
+    """The duration of the handshake (µs), measured by the kernel where possible."""
+    if sys.platform == "linux":
+        info = connected.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO_RTT + 4)
+        if len(info) == _TCP_INFO_RTT + 4:
+            return max(1, int(struct.unpack_from("I", info, _TCP_INFO_RTT)[0]))
+    return max(1, (time.monotonic_ns() - started_ns) // 1_000)

@@ -1,0 +1,90 @@
+"""Reads a body, within bounds of size and time, and tells one that is slow or endless from one that hangs."""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from typing import Literal, NamedTuple
+
+from services.probe.checks.web.response import CheckFailed, Response, list_values
+
+MAX_BODY_BYTES = 2 * 1_024 * 1_024
+"""How much is read, and how much of it is unpacked."""
+_PATIENCE_S = 60
+"""A body of known length that would take longer than this does not count as arriving."""
+_PACKED = ("gzip", "x-gzip", "deflate")
+_NOT_ASKED_FOR = ("br", "zstd")
+
+Ending = Literal["complete", "too long", "arriving", "stalled"]
+
+
+class Body(NamedTuple):
+    """What has arrived, unpacked; `data` is None in an encoding that browsers know and the agent does not."""
+
+    data: bytes | None
+    ending: Ending
+
+
+async def read_body(response: Response, deadline: float, limit: int = MAX_BODY_BYTES) -> Body:
+    """Reads until the end, `limit` bytes or the event loop's time `deadline`. Raises CheckFailed."""
+    data, ending = await _receive(response, deadline, limit)
+    encodings = list_values(response.headers, "content-encoding")
+    if not data or not set(encodings) <= {*_PACKED, *_NOT_ASKED_FOR}:
+        return Body(data, ending)  # browsers take "identity", "none" or "utf-8" for no encoding
+    if not set(encodings) <= set(_PACKED) or len(encodings) > 3:
+        return Body(None, ending)
+    for encoding in reversed(encodings):
+        data = _unpack(data, encoding, limit)
+        if len(data) >= limit:
+            ending = "too long"
+    return Body(data, ending)
+
+
+async def _receive(response: Response, deadline: float, limit: int) -> tuple[bytes, Ending]:
+    if response.length == 0:
+        return b"", "complete"
+    clock = asyncio.get_running_loop().time
+    data = bytearray()
+    began = latest = clock()
+    try:
+        async with asyncio.timeout_at(deadline) as timeout:
+            while piece := await response.read():
+                data += piece
+                latest = clock()
+                if len(data) > limit:
+                    return bytes(data), "too long"
+    except OSError:
+        if not timeout.expired():
+            raise CheckFailed("body cut short") from None
+        waited_s = max(0.0, deadline - began)
+        is_arriving = latest - began > waited_s / 2
+        if response.length is not None and min(response.length, limit) * waited_s > len(data) * _PATIENCE_S:
+            is_arriving = False
+        return bytes(data), "arriving" if is_arriving else "stalled"
+    return bytes(data), "complete"
+
+
+def _unpack(data: bytes, encoding: str, limit: int) -> bytes:
+    """Like Chromium, this minds neither a missing end nor a checksum, and takes "deflate" in both forms."""
+    if encoding != "deflate":
+        data = _skip_gzip_header(data)
+    elif data[:1] and data[0] & 0x0F == 8 and int.from_bytes(data[:2]) % 31 == 0:
+        data = data[2:]
+    try:
+        return zlib.decompressobj(-zlib.MAX_WBITS).decompress(data, limit)
+    except zlib.error:
+        raise CheckFailed("body not valid") from None
+
+
+def _skip_gzip_header(data: bytes) -> bytes:
+    """RFC 1952, section 2.3."""
+    if not b"\x1f\x8b\x08".startswith(data[:3]):
+        raise CheckFailed("body not valid")
+    flags, data = int.from_bytes(data[3:4]), data[10:]
+    has_checksum, has_extra, has_name, has_comment = (flags & bit for bit in (2, 4, 8, 16))
+    if has_extra:
+        data = data[2 + int.from_bytes(data[:2], "little") :]
+    for has_text in (has_name, has_comment):
+        if has_text:
+            data = data.partition(b"\0")[2]
+    return data[2:] if has_checksum else data

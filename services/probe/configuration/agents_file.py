@@ -1,0 +1,399 @@
+"""The agents' configuration file: what to probe, from where, and which addresses may be probed.
+
+All mistakes in a file are reported at once, each with its line, its path, and what is allowed.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+
+from services.probe.checks.addresses import Allowance
+from services.probe.checks.request_headers import Headers, RequestHeader, hide_header_values
+from services.probe.configuration.prometheus import PrometheusLocation, Query
+from shared.events import MAX_CHECKS, MAX_LOCATIONS
+from shared.targets.address import read_host
+from shared.targets.check_options import (
+    MAX_CERTIFICATE_DAYS,
+    MAX_TEXTS,
+    MAX_TIMEOUT_S,
+    MAX_TIMEOUT_SHARE,
+    MIN_TIMEOUT_S,
+    find_contradiction,
+    is_secret_header,
+    read_body_text,
+    read_certificates,
+    read_statuses,
+)
+from shared.targets.checks import TARGET, read_path, shorten_path
+from shared.user_input.config import parse_model
+from shared.user_input.yaml_text import ConfigurationInvalid, read_file
+
+
+class _Strict(BaseModel):
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True, hide_input_in_errors=True)
+
+
+def _between(low: float, high: float) -> AfterValidator:
+    def within(value: float) -> float:
+        if not low <= value <= high:
+            raise ValueError(f"{value:g} is not allowed; use {low:g} to {high:g}")
+        return value
+
+    return AfterValidator(within)
+
+
+def _not_empty(value: tuple[Any, ...]) -> tuple[Any, ...]:
+    # pydantic's min_length would also complain about a list whose entries are wrong.
+    if not value:
+        raise ValueError("is empty; give at least one")
+    return value
+
+
+def _one_line(value: str) -> str:
+    if not 1 <= len(value) <= 200 or not value.isprintable() or value != value.strip():
+        raise ValueError(
+            f"{value[:60]!r} is not allowed; use 1 to 200 printable characters, no blanks around them"
+        )
+    return value
+
+
+def _word(value: str) -> str:
+    if not re.fullmatch(TARGET, value):
+        raise ValueError(f"{value[:60]!r} is not allowed; use letters, digits, '.', '_' and '-', at most 100")
+    return value
+
+
+def _with_brackets(value: Any) -> Any:
+    """YAML takes an IPv6 address in brackets for a list."""
+    is_address = isinstance(value, list) and len(value) == 1 and isinstance(value[0], str) and ":" in value[0]
+    return f"[{value[0]}]" if is_address else value
+
+
+def _as_texts(value: Any) -> Any:
+    if isinstance(value, dict):
+        raise ValueError('is no text; put it in quotes, like \'"status":"ok"\'')
+    texts = tuple(value) if isinstance(value, list | tuple) else (value,)
+    if len(texts) > MAX_TEXTS:
+        raise ValueError(f"{len(texts)} texts are too many; at most {MAX_TEXTS}")
+    return texts
+
+
+Name = Annotated[str, AfterValidator(_one_line)]
+Word = Annotated[str, AfterValidator(_word)]
+Host = Annotated[str, BeforeValidator(_with_brackets), AfterValidator(read_host)]
+Port = Annotated[int, _between(1, 65_535)]
+Seconds = Annotated[float, _between(MIN_TIMEOUT_S, MAX_TIMEOUT_S)]
+Texts = Annotated[
+    tuple[Annotated[str, AfterValidator(read_body_text)], ...],
+    BeforeValidator(_as_texts, json_schema_input_type=str | list[str]),
+]
+
+
+class Icmp(_Strict):
+    """An echo request; check name "icmp"."""
+
+    kind: Literal["icmp"]
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return "icmp"
+
+
+class Tcp(_Strict):
+    """A TCP connect; check name "tcp:PORT"."""
+
+    kind: Literal["tcp"]
+    port: Port
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return f"tcp:{self.port}"
+
+
+class Http(_Strict):
+    """A GET; check name "http:/PATH" or "https:/PATH".
+
+    A port other than the usual one is part of the name: "http:8080/health". A query never is.
+    """
+
+    kind: Literal["http", "https"]
+    port: Port | None = None
+    path: Annotated[str, AfterValidator(read_path)] = "/"
+    host: Host | None = None
+    status: Annotated[str, AfterValidator(read_statuses)] = "200-399"
+    certificate_days: Annotated[int, _between(0, MAX_CERTIFICATE_DAYS)] = 14
+    ca_file: str | None = None
+    ca_pem: Annotated[str, AfterValidator(read_certificates)] | None = None
+    """The certificates themselves, in place of `ca_file`."""
+    contains: Texts = ()
+    not_contains: Texts = ()
+    follow_redirects: bool | None = None
+    headers: Headers = ()
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @model_validator(mode="after")
+    def _coherent(self) -> Http:
+        if self.ca_file and self.ca_pem:
+            raise ValueError("give only one of `ca_file` and `ca_pem`")
+        if text := find_contradiction(self.contains, self.not_contains):
+            raise ValueError(f"{text[:60]!r} is both required and forbidden, so the check is never up")
+        return self
+
+    @property
+    def usual_port(self) -> int:
+        """80 or 443."""
+        return 443 if self.kind == "https" else 80
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return self._name(self.path.partition("?")[0])
+
+    def _name(self, path: str) -> str:
+        port = "" if self.port in (None, self.usual_port) else str(self.port)
+        return f"{self.kind}:{port}{shorten_path(path)}"
+
+    @property
+    def statuses(self) -> tuple[tuple[int, int], ...]:
+        """The inclusive ranges of statuses that mean up."""
+        ranges = []
+        for part in self.status.split(","):
+            low, _, high = part.partition("-")
+            ranges.append((int(low), int(high or low)))
+        return tuple(ranges)
+
+    @property
+    def has_explicit_statuses(self) -> bool:
+        """Whether `status` was given, even if as the default."""
+        return "status" in self.model_fields_set
+
+    @property
+    def follows_redirects(self) -> bool:
+        """Whether redirects are followed. Unless `follow_redirects` says, whoever has given `status` has the
+        first answer judged by it: a redirect to a login page stays down where 200 is asked for."""
+        return not self.has_explicit_statuses if self.follow_redirects is None else self.follow_redirects
+
+    def request_headers(self) -> tuple[RequestHeader, ...]:
+        """The headers to send, with their secrets as they are now. Raises SecretUnavailable."""
+        return tuple(header.resolve() for header in self.headers)
+
+
+CheckConfig = Annotated[Icmp | Tcp | Http, Field(discriminator="kind")]
+
+
+class Target(_Strict):
+    """One application server or installation, with its checks."""
+
+    target: Word
+    name: Name
+    host: Host
+    interval_s: Annotated[int, _between(1, 86_400)] = 60
+    confirm_down: Annotated[int, _between(1, 100)] = 2
+    confirm_up: Annotated[int, _between(1, 100)] = 2
+    checks: Annotated[tuple[CheckConfig, ...], Field(strict=False), AfterValidator(_not_empty)]
+    locations: Annotated[tuple[Word, ...] | None, Field(strict=False)] = None
+    query: Query | None = None
+    """What a Prometheus location reads for each check that has no query of its own."""
+
+    @model_validator(mode="after")
+    def _coherent(self) -> Target:
+        if len(self.checks) > MAX_CHECKS:
+            raise ValueError(
+                f"{len(self.checks)} checks are too many; at most {MAX_CHECKS} for one target: "
+                "spread them over several targets"
+            )
+        names = [check.check for check in self.checks]
+        twice = sorted({name for name in names if names.count(name) > 1})
+        if twice:
+            hint = ": options are no part of its name, so join them, or give one a target of its own"
+            raise ValueError(
+                f"checks {', '.join(twice)} appear twice; list each check of a target once"
+                + (hint if len(set(self.checks)) > len(set(names)) else "")
+            )
+        for check in self.checks:
+            if check.timeout_s is not None and check.timeout_s > self.interval_s * MAX_TIMEOUT_SHARE:
+                raise ValueError(
+                    f"timeout_s {check.timeout_s:g} of {check.check} is not allowed; use at most "
+                    f"{self.interval_s * MAX_TIMEOUT_SHARE:g} ({MAX_TIMEOUT_SHARE} of interval_s): "
+                    "a slot ends before the next begins"
+                )
+        if not any(check.required for check in self.checks):
+            raise ValueError("no check is required; require at least one, or the target is never down")
+        return self
+
+    def timeout_s(self, check: Icmp | Tcp | Http) -> float:
+        """How long one run of `check` may take (s): as configured, else 0.8 of the interval, at most 5 s."""
+        return check.timeout_s if check.timeout_s is not None else min(5.0, self.interval_s * 0.8)
+
+
+class Endpoint(_Strict):
+    """A reference: an endpoint outside, by which an agent notices that its own network is gone."""
+
+    kind: Literal["tcp", "icmp"]
+    host: Host
+    port: Port | None = None
+
+    @model_validator(mode="after")
+    def _complete(self) -> Endpoint:
+        if (self.kind == "tcp") != (self.port is not None):
+            raise ValueError("port is needed for kind tcp and not allowed for kind icmp")
+        return self
+
+
+class References(_Strict):
+    """Endpoints that are tried every `interval_s`, each for `timeout_s` at most."""
+
+    endpoints: Annotated[tuple[Endpoint, ...], Field(strict=False)] = ()
+    interval_s: Annotated[float, _between(0.2, 30)] = 2.0
+    timeout_s: Annotated[float, _between(0.1, 10)] = 1.0
+
+
+class SpoolLimits(_Strict):
+    """How many results wait on disk while Kafka is away. Beyond either limit the oldest are dropped."""
+
+    max_mb: Annotated[int, _between(1, 1_000_000)] = 512
+    max_days: Annotated[float, _between(0.01, 400)] = 14.0
+
+
+class Configuration(_Strict):
+    """The whole file, which is the same for every location."""
+
+    locations: Annotated[tuple[Word, ...], Field(strict=False), AfterValidator(_not_empty)]
+    allow: Annotated[tuple[Allowance, ...], Field(strict=False)] = ()
+    references: References = References()
+    spool: SpoolLimits = SpoolLimits()
+    concurrency: Annotated[int, _between(1, 50_000)] = 2_000
+    targets: Annotated[tuple[Target, ...], Field(strict=False)] = ()
+    """There may be none: those that are configured in the console come from Kafka."""
+    prometheus: Annotated[tuple[PrometheusLocation, ...], Field(strict=False)] = ()
+    """The locations whose agents read a Prometheus instead of probing."""
+
+    @model_validator(mode="after")
+    def _coherent(self) -> Configuration:
+        ids = [target.target for target in self.targets]
+        twice = sorted({one for one in ids if ids.count(one) > 1}) if len(set(ids)) < len(ids) else []
+        if twice:
+            raise ValueError(f"targets {', '.join(twice)} appear twice; list each target once")
+        if len(set(self.locations)) < len(self.locations):
+            raise ValueError("a location appears twice; list each location once")
+        read = [source.location for source in self.prometheus]
+        for location in read:
+            if location not in self.locations:
+                raise ValueError(f"prometheus has the location {location[:60]!r}; add it to `locations`")
+            if read.count(location) > 1:
+                raise ValueError(f"prometheus has the location {location} twice; list each location once")
+        for target in self.targets:
+            unknown = sorted(set(target.locations or ()) - set(self.locations))
+            if unknown or target.locations == ():
+                raise ValueError(
+                    f"locations of target {target.target} are not allowed; "
+                    f"use some of {', '.join(self.locations)}"
+                )
+            if (count := len(self.locations_of(target))) > MAX_LOCATIONS:
+                raise ValueError(
+                    f"target {target.target} is probed from {count} locations, which are too many; at most "
+                    f"{MAX_LOCATIONS}: name those in its own `locations`"
+                )
+        return self
+
+    def locations_of(self, target: Target) -> tuple[str, ...]:
+        """The locations from which `target` is probed."""
+        return target.locations or self.locations
+
+    def prometheus_at(self, location: str) -> PrometheusLocation | None:
+        """The Prometheus that the agent at `location` reads; None if that agent probes."""
+        return next((source for source in self.prometheus if source.location == location), None)
+
+    def warnings(self) -> list[str]:
+        """Returns a warning for everything that is allowed but probably not intended."""
+        warnings = []
+        for count, names in sorted(_by_location_count(self).items()):
+            if count % 2 == 0:
+                which = f"{names[0]} and {len(names) - 1} more" if len(names) > 1 else names[0]
+                warnings.append(
+                    f"{which}: probed from {count} locations, an even number: if half of them say up "
+                    "and half say down, the state does not change; use an odd number"
+                )
+        for target in self.targets:
+            warnings += [
+                f"{target.target}: the header {header.name} of {check.check} looks like a secret; "
+                "keep it out of this file with `file` or `env`"
+                for check in target.checks
+                if isinstance(check, Http)
+                for header in check.headers
+                if header.value and is_secret_header(header.name, header.value)
+            ]
+            has_query = target.query or any(check.query for check in target.checks)
+            if has_query and not any(map(self.prometheus_at, self.locations_of(target))):
+                warnings.append(
+                    f"{target.target}: `query` is not used: none of its locations is a Prometheus"
+                )
+        if len(counting := [one.location for one in self.prometheus if one.requests]) > 1:
+            warnings.append(
+                f"{', '.join(counting)} count requests: counts of one target replace each other instead of "
+                "adding up; count each target at one location"
+            )
+        if not self.references.endpoints and len(self.prometheus) < len(self.locations):
+            warnings.append(
+                "references.endpoints: none, so a failure is `down` even when this agent's own network "
+                "is gone; add at least one external endpoint, preferably three"
+            )
+        return warnings
+
+
+def _by_location_count(configuration: Configuration) -> dict[int, list[str]]:
+    names: dict[int, list[str]] = {}
+    for target in configuration.targets:
+        names.setdefault(len(configuration.locations_of(target)), []).append(target.target)
+    return names
+
+
+def load(path: Path) -> Configuration:
+    """Reads the configuration file `path`. Raises ConfigurationInvalid with every mistake in it."""
+    return parse(read_file(path), path.name)
+
+
+def parse(text: str, name: str) -> Configuration:
+    """Reads a configuration from `text`, the content of a file called `name`. Raises ConfigurationInvalid."""
+    try:
+        return parse_model(Configuration, text, name, "`locations:` and `targets:`", _explain)
+    except ConfigurationInvalid as error:
+        mistakes = [hide_header_values(one, text) for one in error.mistakes]
+    raise ConfigurationInvalid(mistakes)  # outside the handler, so that no traceback has the original
+
+
+def _explain(mistake: Any) -> str:
+    """What is wrong, and what is allowed."""
+    kind, context, value = mistake["type"], mistake.get("ctx", {}), mistake["input"]
+    shown = repr(value)[:60] if not isinstance(value, (dict, list)) else "this"
+    if kind == "value_error":
+        return str(context["error"])
+    if kind == "missing":
+        return "is missing"
+    if "headers" in mistake["loc"]:
+        shown = "this"
+    if kind == "literal_error":
+        return f"{shown} is not allowed; use {context['expected']}"
+    if kind == "union_tag_invalid":
+        return f"kind {context['tag']!r} is not allowed; use {context['expected_tags']}"
+    if kind == "union_tag_not_found":
+        return "kind is missing; use 'icmp', 'tcp', 'http' or 'https'"
+    allowed = str(mistake["msg"]).removeprefix("Input should be ")
+    if isinstance(value, float) and not math.isfinite(value):
+        allowed = "a number"
+    return f"{shown} is not allowed; use {allowed}"

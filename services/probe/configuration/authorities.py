@@ -1,0 +1,23 @@
+"""Lists the authorities that an agent is told to trust. When one expires, its targets count as down."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from services.probe.configuration.agents_file import Configuration, Http
+from shared.security.certificate_sources import CertificateFile
+
+
+def list_authorities(configuration: Configuration) -> list[CertificateFile]:
+    """Each `ca_file` and `ca_pem` once. A `ca_pem` is named after the first check that has it."""
+    files, texts = {source.ca_file for source in configuration.prometheus}, dict[str, str]()
+    for target in configuration.targets:
+        for number, check in enumerate(target.checks, 1):
+            if isinstance(check, Http):
+                files.add(check.ca_file)
+                if check.ca_pem:
+                    texts.setdefault(check.ca_pem, f"ca_pem {target.target} #{number}")
+    return [
+        *(CertificateFile(f"ca_file {file}", Path(file)) for file in files if file),
+        *(CertificateFile(name, pem) for pem, name in texts.items()),
+    ]

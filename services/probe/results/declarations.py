@@ -1,0 +1,53 @@
+"""Declares the configured targets: each when the agent starts, and when it has changed."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from services.probe.configuration.agents_file import Configuration, Target
+from shared.events import Check, TargetDeclared
+from shared.time import Instant
+
+
+def declaration(configuration: Configuration, target: Target, at_ms: int) -> TargetDeclared:
+    """Returns the event that declares `target` as configured, at `at_ms`."""
+    return TargetDeclared(
+        target=target.target,
+        name=target.name,
+        interval_s=target.interval_s,
+        checks=tuple(Check(check.check, check.required) for check in target.checks),
+        locations=configuration.locations_of(target),
+        confirm_down=target.confirm_down,
+        confirm_up=target.confirm_up,
+        at=Instant(at_ms),
+    )
+
+
+class Declarations:
+    """What this agent has declared since it started.
+
+    Each start declares everything again, because Kafka may be a new one, in which results count for nothing
+    until their target is declared."""
+
+    def __init__(self) -> None:
+        self._declared: dict[str, TargetDeclared] = {}
+
+    def update(self, configuration: Configuration, location: str, at_ms: int) -> list[TargetDeclared]:
+        """Returns the declarations that are to be published now: those that differ from the last ones, of the
+        targets that are probed from `location` or were once.
+
+        So a target that is moved away and back is declared by both locations, even if one of them is off."""
+        events = []
+        for target in configuration.targets:
+            if location not in configuration.locations_of(target) and target.target not in self._declared:
+                continue
+            event = declaration(configuration, target, at_ms)
+            before = self._declared.get(target.target)
+            if before is None or replace(before, at=event.at) != event:
+                events.append(event)
+        self._declared.update({event.target: event for event in events})
+        return events
+
+    def forget(self) -> None:
+        """Makes every declaration due again."""
+        self._declared.clear()

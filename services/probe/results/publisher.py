@@ -1,0 +1,156 @@
+"""Publishes probe results to Kafka, in order and acknowledged by all replicas."""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from binascii import a2b_base64, b2a_base64
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any, TypeAlias
+
+import structlog
+from faststream.kafka import KafkaBroker
+
+from services.probe.checks.check_result import SlotResults
+from shared.errors import OperatorError
+from shared.events import Event, ProbeResults, RequestsCounted, TargetDeclared
+from shared.events.codec import encode, encode_state, state_decoder
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.ordered_producer import (
+    OutgoingRecord,
+    append_to_partitions,
+    count_partitions,
+    partition_of,
+    split_by_partition,
+)
+from shared.kafka.permissions import PERMISSION_ERRORS, user
+from shared.kafka.publish import service_broker
+from shared.kafka.security import check_connection
+from shared.runtime.failpoints import failpoint
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
+
+log = structlog.get_logger()
+
+_COUNTS_WITHIN_S = 30.0
+
+WaitingEvent: TypeAlias = TargetDeclared | SlotResults
+"""What the outbox delivers. Results are divided among partitions only when they are sent, because an agent
+that starts without Kafka does not know how many there are."""
+
+
+def encode_record(event: WaitingEvent) -> bytes:
+    """Encodes an event for the outbox, in one line: the number of its results, and the event, compressed."""
+    results = max(1, len(event.results)) if isinstance(event, SlotResults) else 1
+    return b"%d %b" % (results, b2a_base64(zlib.compress(encode_state(event), 1), newline=False))
+
+
+def decode_record(record: bytes) -> WaitingEvent:
+    """Decodes what `encode_record` made."""
+    event: WaitingEvent = _decoder.decode(zlib.decompress(a2b_base64(record.partition(b" ")[2])))
+    return event
+
+
+_decoder: Any = state_decoder(WaitingEvent)  # type: ignore[arg-type]
+
+
+class Publisher:
+    """The producer of one agent. It connects when there is something to send, and anew after a failure."""
+
+    def __init__(self, settings: KafkaSettings, location: str) -> None:
+        self._settings = settings
+        self._topic = settings.topic(PROBE_RESULTS)
+        self._location = location
+        self._broker: KafkaBroker | None = None
+        self._refusal = ""
+
+    async def send(self, records: Sequence[bytes]) -> None:
+        """Publishes what `encode_record` made, and returns once all of it is acknowledged.
+
+        Raises whatever the client does when the broker is away. Some records may have arrived then; sending
+        them again does no harm.
+        """
+        try:
+            broker = await self._connect()
+            partitions = await count_partitions(broker, self._topic)
+            outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
+            for record in records:
+                for partition, each in self._divide(decode_record(record), partitions):
+                    outgoing[partition].append(each)
+                await asyncio.sleep(0)  # so that checks can start on time
+            failpoint("probe.outbox.sent")
+            await append_to_partitions(broker, self._topic, outgoing)
+        except BaseException:
+            await self.stop()
+            raise
+
+    async def send_counts(self, counts: Sequence[RequestsCounted]) -> None:
+        """Publishes counts, and returns once they are acknowledged. Raises OperatorError. It looks the topic
+        up even without any, so that a missing permission shows before the first request fails."""
+        topic = self._settings.topic(UPTIME_CHANGES)
+        try:
+            async with asyncio.timeout(_COUNTS_WITHIN_S):
+                broker = await self._connect()
+                partitions = await count_partitions(broker, topic)
+                outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
+                for one in counts:
+                    key = one.target.encode()
+                    outgoing[partition_of(key, partitions)].append(self._outgoing(one, one.until, key))
+                    await asyncio.sleep(0)  # so that checks can start on time
+                await append_to_partitions(broker, topic, outgoing)
+        except Exception as error:
+            await self.stop()
+            if isinstance(error, PERMISSION_ERRORS):
+                name = user(self._settings, "requests")
+                raise OperatorError(
+                    f"this agent may not write {topic}; run it as the Kafka user {name}"
+                ) from error
+            raise OperatorError(f"Kafka is unavailable ({type(error).__name__})") from error
+
+    def _divide(self, event: WaitingEvent, partitions: int) -> Iterator[tuple[int, OutgoingRecord]]:
+        """The records that tell the event, each with its partition: that of the targets' keys."""
+        if isinstance(event, TargetDeclared):
+            key = event.target.encode()
+            yield partition_of(key, partitions), self._outgoing(event, event.at, key)
+            return
+        whole = ProbeResults(self._location, event.slot, event.results)
+        if not event.results:
+            yield 0, self._outgoing(whole, event.slot)
+        for partition, results in split_by_partition(whole, partitions):
+            yield partition, self._outgoing(results, event.slot)
+
+    def _outgoing(self, event: Event, time_ms: int, key: bytes | None = None) -> OutgoingRecord:
+        data, source = encode(event), f"/garant/probe/{self._location}"
+        headers = event_headers(data, type_name=type(event).__name__, source=source, time_ms=time_ms)
+        return OutgoingRecord(data, headers, key)
+
+    async def _connect(self) -> KafkaBroker:
+        if self._broker is None:
+            await self._check_connection()
+            self._broker = service_broker(self._settings, "probe")
+            await self._broker.start()
+        return self._broker
+
+    async def _check_connection(self) -> None:
+        """Raises unless a broker accepts us: a client that cannot start leaves things behind. A refusal is
+        logged once."""
+        try:
+            await check_connection(self._settings)
+        except OperatorError as error:
+            if str(error) != self._refusal:
+                self._refusal = str(error)
+                log.error("kafka.refused", error=self._refusal, what="results wait on disk; nothing is lost")
+            raise
+        self._refusal = ""
+
+    async def stop(self, within_s: float = 3.0) -> None:
+        """Closes the connection. What was not acknowledged may or may not arrive."""
+        broker, self._broker = self._broker, None
+        if broker is None:
+            return
+        try:
+            async with asyncio.timeout(within_s):
+                await broker.stop()
+        except Exception as error:  # the broker may be away
+            log.debug("publisher.stop_failed", reason=type(error).__name__)

@@ -1,0 +1,103 @@
+"""Whether a failed check is the target's fault or that of the agent's own network.
+
+Reference endpoints outside are tried again and again. A failure waits until a round of references that began
+after it has ended; if any round since the check began says that the network is gone, the result is `unknown`.
+What is up stays up.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from typing import Generic, NamedTuple, TypeVar
+
+from services.probe.checks.check_result import CheckResult
+
+T = TypeVar("T")
+
+
+class Round(NamedTuple):
+    """One try of every reference, from `started` to `ended` (monotonic seconds).
+
+    `network_gone`: more than half of them did not answer. `names_gone`: there are references with a name, and
+    none of these names could be looked up.
+    """
+
+    started: float
+    ended: float
+    network_gone: bool
+    names_gone: bool
+
+
+def judge_round(started: float, ended: float, answers: list[tuple[bool, CheckResult]]) -> Round:
+    """Returns the round with these answers; each says whether its reference has a name, and the result."""
+    missing = sum(result.outcome != "up" for _, result in answers)
+    named = [result for is_name, result in answers if is_name]
+    lost = [result for result in named if _is_lookup_failure(result)]
+    return Round(started, ended, missing * 2 > len(answers), bool(named) and len(lost) == len(named))
+
+
+class _Held(NamedTuple, Generic[T]):
+    item: T
+    result: CheckResult
+    started: float
+    ended: float
+
+
+class FailureReview(Generic[T]):
+    """Passes results on to `release` in order, and failures only once it is known whose fault they are."""
+
+    def __init__(self, release: Callable[[T, CheckResult], None], active: bool) -> None:
+        self._release = release
+        self.active = active
+        self._held: deque[_Held[T]] = deque()
+        self._rounds: deque[Round] = deque(maxlen=64)
+
+    def add(self, item: T, result: CheckResult, started: float, ended: float) -> None:
+        """Adds the result of a check that ran from `started` to `ended` (monotonic seconds)."""
+        if not self._held and not self._needs_review(result):
+            self._release(item, result)
+        else:
+            self._held.append(_Held(item, result, started, ended))
+
+    def round_ended(self, ended: Round) -> None:
+        """Releases the results that can be judged now that a round of references has ended."""
+        self._rounds.append(ended)
+        while self._held:
+            held = self._held[0]
+            if self._needs_review(held.result) and held.ended > ended.started:
+                return
+            self._held.popleft()
+            self._release(held.item, self._judge(held))
+
+    def flush(self) -> None:
+        """Releases everything when the agent stops. Failures that cannot be judged any more are `unknown`."""
+        while self._held:
+            held = self._held.popleft()
+            result = held.result
+            if self._needs_review(result):
+                result = result._replace(outcome="unknown", error="agent: stopped")
+            self._release(held.item, result)
+
+    @property
+    def waiting(self) -> int:
+        """How many results wait for the next round."""
+        return len(self._held)
+
+    def _needs_review(self, result: CheckResult) -> bool:
+        return self.active and result.outcome == "down" and not result.local
+
+    def _judge(self, held: _Held[T]) -> CheckResult:
+        result = held.result
+        if not self._needs_review(result):
+            return result
+        rounds = [each for each in self._rounds if each.ended >= held.started]
+        if any(each.network_gone for each in rounds):
+            return result._replace(outcome="unknown", error="agent: no network")
+        if _is_lookup_failure(result) and any(each.names_gone for each in rounds):
+            return result._replace(outcome="unknown", error="agent: dns unavailable")
+        return result
+
+
+def _is_lookup_failure(result: CheckResult) -> bool:
+    return (result.error or "").startswith(("dns:", "agent: dns"))
