@@ -69,6 +69,7 @@ from shared.database import (
 )
 from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
+from shared.database.queues import run_queue
 from shared.runtime.health import Heartbeat, check_port
 from shared.runtime.metrics import update_lag
 from shared.runtime.service_runner import KafkaConnection, run_service
@@ -237,23 +238,24 @@ async def _transfer_credits(
 ) -> None:
     """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
     await gate.wait(beat)
-    every_s = rules.settings().issue_every_s
+    every_s, cache = rules.settings().issue_every_s, ChangeCache[list[str]]()
+
+    async def work() -> None:
+        settings = rules.settings()
+        await asyncio.to_thread(rules.refresh)
+        if rules.credits_only:
+            await run_round(partial(plan_transfers, engine, clock, cache), beat)
+        if connector is not None:
+            transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
+            await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)
+        beat()  # a slow last step and the rest together could outlast the liveness check
+
     while not rules.credits_only:
         beat()
         await asyncio.sleep(every_s)
     async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
-        cache = ChangeCache[list[str]]()
         await asyncio.sleep(every_s if rules().quiet_minutes else 0)  # see `_issue_invoices`
-        while True:
-            settings = rules.settings()
-            await asyncio.to_thread(rules.refresh)
-            if rules.credits_only:
-                await run_round(partial(plan_transfers, engine, clock, cache), beat)
-            if connector is not None:
-                transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
-                await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)
-            beat()
-            await asyncio.sleep(settings.issue_every_s)
+        await run_queue(work, beat, lambda: asyncio.sleep(rules.settings().issue_every_s))
 
 
 def issue_and_update_gauges(

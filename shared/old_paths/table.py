@@ -749,6 +749,9 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.status.maintenance": "Phase",
         "shared.contracts.status.targets": "Condition",
     },
+    "services.status.subscribers.webhooks": {
+        "services.status.subscribers.webhooks": "reschedule_alerts=reschedule_calls"
+    },
     "services.status.targets.checks": {
         "shared.contracts.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
     },

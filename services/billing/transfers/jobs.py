@@ -13,17 +13,7 @@ from typing import Any, Literal
 
 import structlog
 from msgspec.structs import replace
-from sqlalchemy import (
-    ColumnElement,
-    Connection,
-    Engine,
-    Row,
-    func,
-    insert,
-    select,
-    union_all,
-    update,
-)
+from sqlalchemy import Connection, Engine, Row, func, insert, select, union_all, update
 
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
@@ -54,6 +44,7 @@ from services.billing.transfers.schedule import (
     ASKED_FOR,
     CHECK_EVERY_MS,
     retry_transfers,
+    update_transfers,
     wait_after_problem,
     wait_for_invoice,
     wake_transfers,
@@ -62,6 +53,7 @@ from services.billing.transfers.store import NO_CONNECTOR
 from shared.calendar import day_start, local_date
 from shared.contracts.billing.customers import SWISS
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
+from shared.database.queues import select_due
 from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES
 from shared.money import Amount, format_amount
@@ -231,8 +223,7 @@ def transfer_credits(
     c = credit_transfers.c
     wake_transfers(engine, connector, clock())
     with read_transaction(engine) as connection:
-        due = select(credit_transfers).where(c.next_attempt_at <= clock())
-        transfers = connection.execute(due.order_by(c.next_attempt_at, c.number)).all()
+        transfers = connection.execute(select_due(credit_transfers, clock()).order_by(c.number)).all()
     for transfer in _each_locked(engine, transfers, clock):
         beat()
         if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
@@ -246,7 +237,7 @@ def transfer_credits(
             with read_transaction(engine) as connection:
                 quiet = find_quiet_periods(connection, [line.subscription], quiet_minutes, now)
             if quiet:
-                _update(engine, *is_unchanged, next_attempt_at=quiet[line.subscription].ends_at)
+                update_transfers(engine, *is_unchanged, next_attempt_at=quiet[line.subscription].ends_at)
                 continue
         told: dict[str, object] = {}
         try:
@@ -257,9 +248,9 @@ def transfer_credits(
             if awaited != "write-off":
                 told = {"written": transfer.amount, "unanswered": None}
         except SystemUnreachable as error:
-            _update(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
+            update_transfers(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
             # It may fail at this credit only, so the next round begins with another.
-            _update(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
+            update_transfers(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
             log.warning("billing.transfers.waiting", reason=str(error))
             return
         except SystemFailed as error:
@@ -275,7 +266,9 @@ def transfer_credits(
         next_at = clock() + (wait_ms or CHECK_EVERY_MS)
         if ends_at is not None and not is_ended:
             next_at = min(next_at, ends_at)
-        _update(engine, *is_unchanged, problem=problem, next_attempt_at=next_at, checked_at=now, **told)
+        update_transfers(
+            engine, *is_unchanged, problem=problem, next_attempt_at=next_at, checked_at=now, **told
+        )
 
 
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
@@ -311,13 +304,12 @@ def ask_before_payout(
 def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
     """Each transfer that is still due, as it is now, and locked until the next one is asked for. A leader
     that lost its lock in the middle of a round must not look for a credit while the next one writes it."""
-    c = credit_transfers.c
     for listed in transfers:
         with engine.connect() as lock:
             allow_long_transaction(lock)
             lock_name(lock, f"\0transfer/{listed.reference}")
             with read_transaction(engine) as connection:
-                due = select(credit_transfers).where(c.number == listed.number, c.next_attempt_at <= clock())
+                due = select_due(credit_transfers, clock()).filter_by(number=listed.number)
                 transfer = connection.execute(due).one_or_none()
             if transfer is not None:
                 yield transfer
@@ -368,12 +360,12 @@ def _forfeits(engine: Engine, line: CreditLine) -> bool:
 def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:
     """Notes which system has the credit, or is about to: after a switch, that is the one to compare with."""
     c, name = credit_transfers.c, getattr(connector, "name", None)
-    _update(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
+    update_transfers(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
 
 
 def _note_call(engine: Engine, line: CreditLine, call: Call) -> None:
     """Notes what the other system is about to be asked for: it may do it even if no answer comes."""
-    _update(engine, credit_transfers.c.reference == line.reference, unanswered=call)
+    update_transfers(engine, credit_transfers.c.reference == line.reference, unanswered=call)
 
 
 def _find_one(connector: Connector, line: CreditLine) -> PlacedCredit | None:
@@ -442,11 +434,4 @@ def _book_document(engine: Engine, line: CreditLine, document: str, amount: Amou
 
 def _close(engine: Engine, reference: str, now: Instant) -> None:
     is_this = credit_transfers.c.reference == reference
-    _update(engine, is_this, next_attempt_at=None, problem=None, changed_at=now)
-
-
-def _update(engine: Engine, *conditions: ColumnElement[bool], **values: object) -> None:
-    """Changes the transfers that meet the conditions and are not closed yet."""
-    is_open = credit_transfers.c.next_attempt_at.is_not(None)
-    with write_transaction(engine) as connection:
-        connection.execute(update(credit_transfers).where(is_open, *conditions).values(values))
+    update_transfers(engine, is_this, next_attempt_at=None, problem=None, changed_at=now)

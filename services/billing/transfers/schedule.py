@@ -21,6 +21,7 @@ from services.billing.transfers.connectors.connector import (
     WatchesInvoices,
 )
 from shared.database import read_transaction, write_transaction
+from shared.database.queues import back_off
 from shared.time import DAY, HOUR, MINUTE, Instant
 
 CHECK_EVERY_MS = 15 * MINUTE
@@ -41,7 +42,7 @@ def wait_after_problem(transfer: Row[Any], now: Instant) -> int:
     """How long to wait (ms) after a problem: while it lasts, twice as long as before, up to a day."""
     if transfer.problem is None or transfer.checked_at is None:
         return CHECK_EVERY_MS
-    return int(min(max(2 * (now - transfer.checked_at), CHECK_EVERY_MS), DAY))
+    return int(back_off(now - transfer.checked_at, CHECK_EVERY_MS, DAY))
 
 
 def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
@@ -57,7 +58,7 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
             asleep = asleep.where(changed.exists())
         numbers = connection.scalars(asleep).all()
     for start in range(0, len(numbers), MAX_IN_QUERY):
-        _make_due(engine, now, c.number.in_(numbers[start : start + MAX_IN_QUERY]))
+        update_transfers(engine, c.number.in_(numbers[start : start + MAX_IN_QUERY]), next_attempt_at=now)
     if not isinstance(connector, WatchesInvoices):
         return
     with read_transaction(engine) as connection:
@@ -66,17 +67,20 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
         ).all()
     with suppress(CreditWaits, SystemFailed, SystemUnreachable):  # the scheduled attempt reports it
         for account in connector.list_changed(accounts) if accounts else ():
-            _make_due(engine, now, c.account == account)
+            update_transfers(engine, c.account == account, next_attempt_at=now)
 
 
 def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> int:
     """Makes the open transfer of `credit` due, or else all that have a problem. Returns how many."""
     c = credit_transfers.c
-    return _make_due(engine, now, c.problem.is_not(None) if credit is None else c.credit == credit)
+    chosen = c.problem.is_not(None) if credit is None else c.credit == credit
+    return update_transfers(engine, chosen, next_attempt_at=now)
 
 
-def _make_due(engine: Engine, now: Instant, condition: ColumnElement[bool]) -> int:
+def update_transfers(engine: Engine, *conditions: ColumnElement[bool], **values: object) -> int:
+    """Changes the transfers that meet the conditions and are not closed yet. Returns how many."""
     is_open = credit_transfers.c.next_attempt_at.is_not(None)
     with write_transaction(engine) as connection:
-        due = update(credit_transfers).where(is_open, condition).values(next_attempt_at=now)
-        return connection.execute(due).rowcount
+        return connection.execute(
+            update(credit_transfers).where(is_open, *conditions).values(values)
+        ).rowcount

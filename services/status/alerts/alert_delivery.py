@@ -22,7 +22,8 @@ from shared.contracts.status.alerts import EmailState
 from shared.contracts.support.client import Refusal, SupportAway, SupportClient
 from shared.contracts.support.handover import keep_handing_over
 from shared.contracts.support.notifications import QUEUE_STAFF_ALERT
-from shared.database import Clock, WriteWatch, read_transaction, write_transaction
+from shared.database import Clock, read_transaction, write_transaction
+from shared.database.queues import rest_until_work
 from shared.time import SECOND
 
 log = structlog.get_logger()
@@ -41,7 +42,7 @@ async def deliver_alerts(
 ) -> None:
     """Delivers until it is cancelled or the database fails."""
     send = partial(deliver_waiting, engine, support, clock)
-    await keep_handing_over("status.alerts", send, beat, partial(WriteWatch(engine).wait, _CHECK_EVERY_S))
+    await keep_handing_over("status.alerts", send, beat, rest_until_work(engine, _CHECK_EVERY_S))
 
 
 async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) -> None:

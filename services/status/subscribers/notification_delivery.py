@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from functools import partial
 from typing import Any, NamedTuple
 
 import structlog
@@ -22,8 +21,9 @@ from shared.contracts.support.client import Refusal, SupportClient
 from shared.contracts.support.handover import keep_handing_over
 from shared.contracts.support.notifications import ERASE_SUBSCRIBER_EMAILS, QUEUE_STATUS_NOTIFICATIONS
 from shared.contracts.support.requests.status_notifications import MAX_NOTIFICATIONS
-from shared.database import SENDING, Clock, WriteWatch, read_transaction, write_transaction
+from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
+from shared.database.queues import rest_until_work
 from shared.runtime.failpoints import failpoint
 from shared.time import MINUTE, Instant
 
@@ -56,7 +56,7 @@ async def deliver_notifications(
             await asyncio.to_thread(_delete_unconfirmed, engine, clock)
         return await _deliver_due(engine, support, clock)
 
-    rest = partial(WriteWatch(engine).wait, _CHECK_EVERY_S)
+    rest = rest_until_work(engine, _CHECK_EVERY_S)
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
         await keep_handing_over("status.notifications", send, beat, rest, _RETRY_S, metrics.SUPPORT_AWAY.set)
 

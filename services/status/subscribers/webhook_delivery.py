@@ -28,8 +28,9 @@ from services.status.subscribers.webhook_addresses import (
 )
 from services.status.subscribers.webhooks import delete_old_calls, is_waiting_for, stop_webhook
 from services.status.tables import webhook_calls, webhooks
-from shared.database import CALLING_WEBHOOKS, Clock, WriteWatch, read_transaction, write_transaction
+from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
+from shared.database.queues import is_due, rest_until_work, run_queue, take_results
 from shared.runtime.failpoints import failpoint
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from shared.web.retry_after import parse_retry_after
@@ -128,24 +129,18 @@ async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResul
 async def deliver_calls(engine: Engine, rules: AddressRules, clock: Clock, beat: Callable[[], None]) -> None:
     """Delivers until it is cancelled or the database fails, to each webhook one call at a time. On PostgreSQL
     one instance at a time delivers."""
-    running: dict[str, asyncio.Task[None]] = {}
-    writes = WriteWatch(engine)
+    running: dict[asyncio.Task[None], str] = {}
+
+    async def start_calls() -> None:
+        take_results(running)
+        for call in await asyncio.to_thread(_due_calls, engine, clock(), set(running.values())):
+            running[asyncio.create_task(_deliver(engine, call, rules, clock))] = call.hook
+
     async with leadership(engine, CALLING_WEBHOOKS, _CHECK_EVERY_S, beat):
         try:
-            while True:
-                beat()
-                for call in await asyncio.to_thread(_due_calls, engine, clock(), set(running)):
-                    running[call.hook] = asyncio.create_task(_deliver(engine, call, rules, clock))
-                if not running:
-                    await writes.wait(_CHECK_EVERY_S)
-                    continue
-                await asyncio.wait(
-                    running.values(), timeout=_CHECK_EVERY_S, return_when=asyncio.FIRST_COMPLETED
-                )
-                for hook in [hook for hook, task in running.items() if task.done()]:
-                    running.pop(hook).result()
+            await run_queue(start_calls, beat, rest_until_work(engine, _CHECK_EVERY_S, running))
         finally:
-            for task in running.values():
+            for task in running:
                 task.cancel()
 
 
@@ -166,7 +161,7 @@ def _due_calls(engine: Engine, now: Instant, busy: set[str]) -> list[QueuedCall]
         .add_columns(hook.url, hook.secret, hook.format)
         .join(webhooks, hook.hook == c.hook)
         .where(c.call.in_(select(queues.c.call).where(queues.c.place == 1)), c.hook.not_in(busy))
-        .where(c.next_attempt_at <= now, hook.paused_until <= now, hook.stopped.is_(None))
+        .where(is_due(webhook_calls, now), hook.paused_until <= now, hook.stopped.is_(None))
         .order_by(c.attempts, c.created_at, c.call)
         .limit(max(0, _CALLS_AT_ONCE - len(busy)))
     )

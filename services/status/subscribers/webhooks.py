@@ -157,9 +157,6 @@ def reschedule_calls(connection: Connection, hook: str, at: int) -> None:
     connection.execute(update(webhook_calls).where(is_waiting_for(hook)).values(next_attempt_at=at))
 
 
-reschedule_alerts = reschedule_calls  # its name in 0.2.0
-
-
 def is_waiting_for(hook: str) -> ColumnElement[bool]:
     """The SQL condition for the calls in a webhook's queue."""
     return (webhook_calls.c.hook == hook) & (webhook_calls.c.state == "waiting")

@@ -34,6 +34,7 @@ from shared.contracts.support.requests.customer_emails import (
     CreditOutcome,
 )
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.queues import select_due
 from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import credit_day, period_dates
 from shared.time import Instant, parse_instant
@@ -61,13 +62,11 @@ async def send_next_credits(
 def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
     """Two instances may take the same rows: support writes one email all the same."""
     with read_transaction(engine) as connection:
-        due = select(_c.account).where(_c.next_attempt_at <= now).order_by(_c.next_attempt_at).limit(1)
+        due = select_due(credit_queue, now).with_only_columns(_c.account).limit(1)
         its = select(credit_queue).where(_c.account == due.correlate(None).scalar_subquery())
         rows = connection.execute(its.order_by(_c.sequence).limit(MOST_CREDITS)).all()
     if rows:
-        with write_transaction(engine) as connection:
-            of_account = update(credit_queue).filter_by(account=rows[0].account)
-            connection.execute(of_account.values(next_attempt_at=now + ATTEMPT_MS))
+        _put_off(engine, rows[0].account, now + ATTEMPT_MS)
     return rows
 
 
@@ -78,10 +77,13 @@ def _put_off_while_quiet(engine: Engine, rows: Sequence[Row[Any]], minutes: int,
             connection, {credit_subscription(one.credit) for one in rows}, minutes, now
         )
     if quiet:
-        with write_transaction(engine) as connection:
-            of_account = update(credit_queue).filter_by(account=rows[0].account)
-            connection.execute(of_account.values(next_attempt_at=max(one.ends_at for one in quiet.values())))
+        _put_off(engine, rows[0].account, max(one.ends_at for one in quiet.values()))
     return bool(quiet)
+
+
+def _put_off(engine: Engine, account: str, until: int) -> None:
+    with write_transaction(engine) as connection:
+        connection.execute(update(credit_queue).filter_by(account=account).values(next_attempt_at=until))
 
 
 def _remove(engine: Engine, rows: Sequence[Row[Any]]) -> None:

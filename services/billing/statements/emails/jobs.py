@@ -25,8 +25,8 @@ from services.billing.statements.emails.statements import (
 from services.billing.statements.sources import Sources, StatusAway
 from services.billing.tables import credit_queue, statement_queue
 from shared.contracts.support.client import SupportAway
-from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction
+from shared.database.queues import run_queue
 from shared.errors import Unavailable
 from shared.time import SECOND
 
@@ -48,15 +48,14 @@ async def send_customer_emails(
     beat: Callable[[], None],
 ) -> None:
     """Runs until it is cancelled or the database fails. Several instances may run at once."""
+
+    async def rest() -> None:
+        await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
+
     await gate.wait(beat)
     if current().quiet_minutes:  # the consumer first books the changes that came while billing was stopped
-        await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
-    await keep_handing_over(
-        "billing.customer-emails",
-        lambda: send_due_emails(engine, current().rules, sources, clock, beat),
-        beat,
-        lambda: asyncio.sleep(min(current().issue_every_s, _ROUND_S)),
-    )
+        await rest()
+    await run_queue(lambda: send_due_emails(engine, current().rules, sources, clock, beat), beat, rest)
 
 
 async def send_due_emails(

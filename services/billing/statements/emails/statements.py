@@ -35,6 +35,7 @@ from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.contracts.support.notifications import QUEUE_STATEMENT_EMAIL
 from shared.contracts.support.requests.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.queues import select_due
 from shared.errors import Unavailable
 from shared.locales.locale import LANGUAGES, Language
 from shared.time import DAY, HOUR, MINUTE, Instant
@@ -95,8 +96,7 @@ async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: So
 def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, date, bool] | None:
     """The account and month, and whether that statement is to be sent now."""
     with read_transaction(engine) as connection:
-        due = select(statement_queue).where(_c.next_attempt_at <= now).order_by(_c.next_attempt_at)
-        row = connection.execute(due.limit(1)).first()
+        row = connection.execute(select_due(statement_queue, now).limit(1)).first()
         if row is None:
             return None
         known = read_account_months(connection, row.account)

@@ -1,0 +1,59 @@
+"""Runs a queue: a table whose rows wait for their `next_attempt_at` (ms).
+
+A row stays in its table until the result of an attempt is stored, so each is handled at least once. How a
+queue claims a row among several instances, and when it tries again, is its own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection
+from typing import Any, TypeVar
+
+from sqlalchemy import ColumnElement, Engine, Select, Table, select
+
+from shared.database.transactions import WriteWatch
+
+_Key = TypeVar("_Key")
+_Result = TypeVar("_Result")
+_Rest = Callable[[], Awaitable[object]]
+
+
+async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], None], rest: _Rest) -> None:
+    """Calls `work` until it is cancelled: again at once if it returns true, otherwise after `rest`. Each
+    round begins with `beat`, for the liveness check. An error that `work` lets through ends the runner."""
+    while True:
+        beat()
+        if not await work():
+            await rest()
+
+
+def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio.Task[Any]] = ()) -> _Rest:
+    """A rest that ends when this process writes to the database or, while the queue has `attempts` under way,
+    when one of them ends. After `every_s` it ends anyway: for retries, and for other instances' writes."""
+    writes = WriteWatch(engine)
+    return lambda: (
+        asyncio.wait(attempts, timeout=every_s, return_when=asyncio.FIRST_COMPLETED)
+        if attempts
+        else writes.wait(every_s)
+    )
+
+
+def take_results(attempts: dict[asyncio.Task[_Result], _Key]) -> list[tuple[_Key, _Result]]:
+    """Removes the attempts that have ended, and returns their results. Raises what an attempt has raised."""
+    return [(attempts.pop(task), task.result()) for task in list(attempts) if task.done()]
+
+
+def is_due(queue: Table, now: int) -> ColumnElement[bool]:
+    """The SQL condition for the rows whose time has come. A row without a time is never due."""
+    return queue.c.next_attempt_at <= now
+
+
+def select_due(queue: Table, now: int) -> Select[Any]:
+    """The rows that are due, beginning with the one that has been due the longest."""
+    return select(queue).where(is_due(queue, now)).order_by(queue.c.next_attempt_at)
+
+
+def back_off(last_pause: float, shortest: float, longest: float) -> float:
+    """The pause after another failure: twice the last one, which is 0 at first, within these limits."""
+    return min(max(2 * last_pause, shortest), longest)
