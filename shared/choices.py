@@ -6,9 +6,10 @@ They stand apart so that a command can read a contract without loading msgspec o
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Literal
+from typing import Literal, get_args
 
 Language = Literal["fr", "de", "it", "en"]
+LANGUAGES: tuple[Language, ...] = get_args(Language)
 Severity = Literal["down", "serious", "moderate", "limited"]
 State = Literal["up", "down", "unmeasured"]
 Term = Literal["year", "half-year", "quarter", "month"]

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
+from shared.choices import LANGUAGES
 from shared.kafka.permissions import ACCESS
 from shared.topics import TOPICS
 from tests.source_files import PACKAGES, ROOT, Source, module, read_product, read_source, sources
@@ -299,6 +300,20 @@ def find_parsed_fields(source: Source) -> Iterator[str]:
             yield ast.unparse(node)
 
 
+LANGUAGE_LIST = re.compile(rf"(\b({'|'.join(LANGUAGES)})\b\W+){{2}}({'|'.join(LANGUAGES)})\b")
+
+
+def find_language_lists(source: Source) -> Iterator[str]:
+    """Collections, keys, keywords and texts that name three or more of the languages."""
+    for node in source.nodes(ast.Tuple, ast.List, ast.Set, ast.Dict, ast.Call):
+        parts = [getattr(one, "arg", getattr(one, "value", None)) for one in ast.iter_child_nodes(node)]
+        if sum(language in parts for language in LANGUAGES) >= 3:
+            yield ast.unparse(node)[:100]
+    for node in source.nodes(ast.Constant):
+        if isinstance(node.value, str) and LANGUAGE_LIST.search(node.value):
+            yield node.value[:100]
+
+
 RULES = {
     "figures come from the SLA projection or shared.terms.rules": Rule(
         find_calculations,
@@ -395,6 +410,22 @@ RULES = {
         ),
         ("services/billing/transfers/connectors/",),  # they call other people's systems
         ("request.billing.get(f'/invoices/{number}')", "SUPPORT.post('/tickets', body)"),
+    ),
+    "the languages are listed by Language": Rule(
+        find_language_lists,
+        (
+            "shared/choices.py",
+            # tests/shared/locales/test_languages.py checks that these two leave out no language.
+            *("shared/user_input/words.py", "cli/commands/settings.py"),
+            "services/console/screens/reports/report.py",  # browsers' languages that have a decimal comma
+        ),
+        (
+            "language: Literal['fr', 'de', 'it', 'en']",
+            "click.Choice(['de', 'fr', 'it'])",
+            "names = {'de': 'Deutsch', 'fr': 'Français', 'en': 'English'}",
+            "dict(de=1, fr=2, it=3)",
+            "re.compile('/(fr|de|it|en)/')",
+        ),
     ),
     "commands open databases only to read": Rule(
         uses(

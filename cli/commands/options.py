@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from cli.commands.typed_values import INSTANT
+from shared.choices import LANGUAGES as _LANGUAGE_CODES
 from shared.web.author import current_author
 
 
@@ -25,7 +26,7 @@ class _LanguageChoice(click.Choice[str]):
 
 
 DEPLOYMENTS = click.Choice(["cloud", "on-premises"])
-LANGUAGES = _LanguageChoice(["fr", "de", "it", "en"])
+LANGUAGES = _LanguageChoice(_LANGUAGE_CODES)
 SEVERITIES = click.Choice(["down", "serious", "moderate", "limited"])
 
 

@@ -15,17 +15,16 @@ from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import cache, lru_cache
 from importlib.resources import files
-from typing import Any, Literal, get_args
+from typing import Any, Literal
 
 from markupsafe import Markup
 
 from shared.calendar import local_date, zone
+from shared.choices import LANGUAGES as LANGUAGES
 from shared.choices import Language as Language
 from shared.locales.durations import format_duration, nowrap
 from shared.money import has_minor_unit
 from shared.time import DAY, HOUR, MINUTE, SECOND
-
-LANGUAGES: tuple[Language, ...] = get_args(Language)
 
 _HARD_BLANK = "\u00a0"
 _ITALIAN_ARTICLE = re.compile(

@@ -17,6 +17,7 @@ from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
+from shared.choices import LANGUAGES
 from shared.contracts.support.client import Refusal, SupportClient
 from shared.contracts.support.contacts import IMPORT_CONTACTS
 from shared.contracts.support.handover import keep_handing_over
@@ -44,7 +45,7 @@ def list_contacts(plan: ImportPlan) -> list[dict[str, str]]:
 
 def _known_language(language: str) -> str:
     """Another system may have published any language tag."""
-    return language[:2] if language[:2] in ("de", "fr", "it") else "en"
+    return language[:2] if language[:2] in LANGUAGES else "en"
 
 
 def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 from fastapi.responses import Response
 
 from services.console.access.people import Role
+from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.alerts.kinds import ALERT_KINDS
@@ -32,7 +33,8 @@ def show(request: StaffRequest) -> Response:
         ]
 
     profile, chats = request.start(lambda: request.support.call(GET_PROFILE)), request.start(read_chats)
-    values = {"countries": country_names(request.locale.language), "kinds": ALERT_KINDS}
+    countries = country_names(request.locale.language)
+    values = {"countries": countries, "language_choices": sorted(LANGUAGE_CHOICES), "kinds": ALERT_KINDS}
     return request.render(
         "settings.html", None, profile=profile(), chats=chats(), most=MAX_LOGO_BYTES, **values
     )

@@ -11,7 +11,7 @@ from pydantic import (
     StringConstraints,
 )
 
-from shared.choices import V2_TERMS_WARNING, Term
+from shared.choices import V2_TERMS_WARNING, Language, Term
 from shared.contracts.billing.requests.fields import Day, Money, PlanName, Targets
 from shared.contracts.fields import Id
 from shared.contracts.request_body import RequestBody
@@ -40,7 +40,7 @@ class StartSubscription(RequestBody):
     currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] = "CHF"
     term: Term = Field(description=f"The billing period. {V2_TERMS_WARNING}")
     starts_on: Day
-    language: Literal["fr", "de", "it", "en"]
+    language: Language
     plan: PlanName | None = Field(default=None, description="A plan of the terms; without it, their base")
     invoice_from: Day | None = Field(
         default=None,

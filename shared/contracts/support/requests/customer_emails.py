@@ -8,8 +8,8 @@ from typing import Annotated, Literal
 
 from pydantic import Base64Bytes, BaseModel, Field
 
+from shared.choices import LANGUAGES, Language
 from shared.contracts.support.requests.invoice_email import MAX_PDF_BYTES
-from shared.locales.locale import Language
 from shared.web.api import AnyId
 
 MOST_CREDITS = 100
@@ -34,7 +34,9 @@ class AnnouncedCredit(BaseModel):
     credit: AnyId = Field(max_length=500)
     subscription: AnyId
     revision: int = Field(ge=1, lt=2**31)
-    names: dict[Language, str] = Field(min_length=4, description="What it is for, in each language")
+    names: dict[Language, str] = Field(
+        min_length=len(LANGUAGES), description="What it is for, in each language"
+    )
     currency: str = Field(pattern="^[A-Z]{3}$")
     total: _Hundredths | None = Field(description="Null where it must be claimed, and is under review")
     approved_before: _Hundredths = 0
