@@ -314,6 +314,15 @@ def find_language_lists(source: Source) -> Iterator[str]:
             yield node.value[:100]
 
 
+def find_own_queue_runners(source: Source) -> Iterator[str]:
+    """Tests of whether a `next_attempt_at` has come, and endless loops in a file that uses that column."""
+    if any(name.endswith(".next_attempt_at") for name in source.names):
+        for text in map(ast.unparse, source.nodes(ast.Compare)):
+            if re.search(r"\.next_attempt_at <|>=? [\w.]+\.next_attempt_at", text):
+                yield text
+        yield from ("while True" for node in source.nodes(ast.While) if isinstance(node.test, ast.Constant))
+
+
 RULES = {
     "figures come from the SLA projection or shared.terms.rules": Rule(
         find_calculations,
@@ -410,6 +419,15 @@ RULES = {
         ),
         ("services/billing/transfers/connectors/",),  # they call other people's systems
         ("request.billing.get(f'/invoices/{number}')", "SUPPORT.post('/tickets', body)"),
+    ),
+    "queues are run by shared.database.queues": Rule(
+        find_own_queue_runners,
+        ("shared/database/queues.py",),
+        (
+            "select(jobs).where(jobs.c.next_attempt_at <= now)",
+            "select(jobs).where(clock() >= c.next_attempt_at)",
+            "while True: send(select(jobs).order_by(jobs.c.next_attempt_at))",
+        ),
     ),
     "the languages are listed by Language": Rule(
         find_language_lists,

@@ -23,6 +23,7 @@ from shared.contracts.support.contacts import Contact, Recipient
 from shared.contracts.support.notifications import QueuedEmails
 from shared.contracts.support.requests.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail
 from shared.database import lock_name, upsert
+from shared.database.queues import is_due
 from shared.locales.locale import Locale
 from shared.money import format_amount
 from shared.user_input.email_address import InvalidAddress
@@ -113,7 +114,7 @@ def _credit_values(credit: AnnouncedCredit, told: Row[Any] | None, locale: Local
 
 def _is_busy(connection: Connection, now: int) -> bool:
     c = outgoing_emails.c
-    due = c.state == "waiting", c.next_attempt_at <= now, c.purpose.in_(("statement", "credit"))
+    due = c.state == "waiting", is_due(outgoing_emails, now), c.purpose.in_(("statement", "credit"))
     return connection.execute(select(func.count()).where(*due)).scalar_one() >= MOST_WAITING
 
 

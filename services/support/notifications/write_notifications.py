@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 import structlog
@@ -32,7 +33,8 @@ from services.support.tickets.apply_events import is_about_resolution
 from shared import events
 from shared.calendar import add_months, local_date, term_of
 from shared.contracts.support.contacts import Recipient
-from shared.database import Clock, WriteWatch, lock_name, read_transaction, write_transaction
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database.queues import rest_until_work, run_queue, select_due
 from shared.events.codec import decode_emitted_event
 from shared.locales.locale import Language
 from shared.runtime.failpoints import failpoint
@@ -61,11 +63,8 @@ async def write_notifications(
     is_released: IsReleased = lambda _: True,
 ) -> None:
     """Write the emails of notifications until cancelled. Raises what the database raises."""
-    writes = WriteWatch(engine)
-    while True:
-        progress()
-        if not await asyncio.to_thread(write_due_notifications, engine, settings, clock, is_released):
-            await writes.wait(_LOOK_EVERY_S)
+    write = partial(asyncio.to_thread, write_due_notifications, engine, settings, clock, is_released)
+    await run_queue(write, progress, rest_until_work(engine, _LOOK_EVERY_S))
 
 
 def write_due_notifications(
@@ -73,15 +72,14 @@ def write_due_notifications(
 ) -> int:
     """Write the emails of notifications that are due, in one transaction; returns how many notifications."""
     now, c = clock(), notifications.c
-    is_due = c.state.in_(PENDING) & (c.next_attempt_at <= now)
+    due = select_due(notifications, now).where(c.state.in_(PENDING))
     with read_transaction(engine) as connection:
-        if connection.execute(select(c.notification).where(is_due).limit(1)).first() is None:
+        if connection.scalar(due.with_only_columns(c.notification).order_by(None).limit(1)) is None:
             return 0
     with write_transaction(engine) as connection:
         lock_name(connection, "contacts")  # nobody may be erased while an email to them is written
-        due = select(notifications).where(is_due).order_by(c.next_attempt_at).limit(_MOST_AT_ONCE)
         # One that is being cancelled is skipped: nobody waits for the other, so that neither waits for ever.
-        rows = connection.execute(due.with_for_update(skip_locked=True)).all()
+        rows = connection.execute(due.limit(_MOST_AT_ONCE).with_for_update(skip_locked=True)).all()
         for row in rows:
             if row.kind == "terms" and not is_released(row.notification):
                 reason = "waits for the latest terms and subscriptions"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 import structlog
 from msgspec import Struct
@@ -23,8 +23,9 @@ from services.support.email.sending.smtp_client import Accepted, Deferred, Refus
 from services.support.email.sending.smtp_session import SmtpRelay
 from services.support.mail_servers.refresh_tokens import keep_refresh_token
 from services.support.tables import outgoing_emails
-from shared.database import SENDING, Clock, WriteWatch
+from shared.database import SENDING, Clock
 from shared.database.leader_election import Leadership, leadership
+from shared.database.queues import back_off, rest_until_work, run_queue, take_results
 from shared.runtime.failpoints import failpoint
 from shared.time import Instant
 
@@ -32,6 +33,7 @@ log = structlog.get_logger()
 
 _GRACE_S = 8.0
 """How long answers of the relay are waited for when the service stops."""
+_SHORTEST_PAUSE_S = 1.0
 _LONGEST_PAUSE_S = 60.0
 _SENDER = re.compile(r"\b5\.7\.\d|send ?as(\b|Denied)|sender", re.IGNORECASE)
 """How relays name the sender as the reason; Microsoft 365 does so only after it has the whole email."""
@@ -70,47 +72,23 @@ async def deliver_emails(
     relay = replace(relay, tokens=keep_refresh_token(relay.tokens, engine))
     async with leadership(engine, SENDING, options.poll_s, progress) as leader:
         connections = [SmtpConnection(relay) for _ in range(options.connections)]
+        loop, idle = asyncio.get_running_loop(), list(connections)
         sending: Sending = {}
-        try:
-            await _deliver(leader, WriteWatch(engine), connections, sending, options, clock, progress)
-        finally:
-            if sending:
-                await asyncio.wait(sending, timeout=_GRACE_S)
-            with contextlib.suppress(Exception):  # the reason for the end is on its way already
-                await _record_results(leader, _take_results(sending, []), clock)
-            for task in sending:
-                task.cancel()
-            await asyncio.wait([asyncio.create_task(one.close()) for one in connections], timeout=2)
+        pause_s = retry_at = 0.0
 
-
-async def _deliver(
-    leader: Leadership,
-    writes: WriteWatch,
-    connections: Sequence[SmtpConnection],
-    sending: Sending,
-    options: DeliveryOptions,
-    clock: Clock,
-    progress: Callable[[], None],
-) -> None:
-    loop, idle = asyncio.get_running_loop(), list(connections)
-    failures, retry_at = 0, 0.0
-    while True:
-        results = _take_results(sending, idle)
-        await _record_results(leader, results, clock)
-        unavailable = [result for _, result in results if _is_relay_unavailable(result)]
-        if unavailable and loop.time() >= retry_at:
-            pause = min(_LONGEST_PAUSE_S, 2.0**failures)
-            failures, retry_at = failures + 1, loop.time() + pause
-            log.warning("email.relay_unavailable", reason=unavailable[0].text, retry_in_s=pause)
-        elif len(results) > len(unavailable):
-            failures, retry_at = 0, 0.0
-        if loop.time() < retry_at:
-            limit = 0
-        elif failures:
-            limit = 0 if sending else 1  # one email tries whether the relay is back
-        else:
-            limit = len(idle)
-        if limit:
+        async def send_due() -> None:
+            nonlocal pause_s, retry_at
+            results = await _record_results(leader, sending, idle, clock)
+            unavailable = [result for result in results if _is_relay_unavailable(result)]
+            if unavailable and loop.time() >= retry_at:
+                pause_s = back_off(pause_s, _SHORTEST_PAUSE_S, _LONGEST_PAUSE_S)
+                retry_at = loop.time() + pause_s
+                log.warning("email.relay_unavailable", reason=unavailable[0].text, retry_in_s=pause_s)
+            elif len(results) > len(unavailable):
+                pause_s = retry_at = 0.0
+            if loop.time() < retry_at or (pause_s and sending) or not idle:
+                return
+            limit = 1 if pause_s else len(idle)  # after a pause, one email tries whether the relay is back
             in_progress = [email for email, _ in sending.values()]
             # One connection stays free of bulk email, which a relay may take minutes to accept.
             bulk_limit = max(1, len(connections) - 1) - len(sending)
@@ -118,28 +96,32 @@ async def _deliver(
             for email in due:
                 connection = idle.pop()
                 sending[asyncio.create_task(_send(connection, email, options))] = (email.id, connection)
-        progress()
-        if sending:
-            await asyncio.wait(sending, timeout=options.poll_s, return_when=asyncio.FIRST_COMPLETED)
-        else:
-            await writes.wait(options.poll_s)
+
+        try:
+            await run_queue(send_due, progress, rest_until_work(engine, options.poll_s, sending))
+        finally:
+            if sending:
+                await asyncio.wait(sending, timeout=_GRACE_S)
+            with contextlib.suppress(Exception):  # the reason for the end is on its way already
+                await _record_results(leader, sending, idle, clock)
+            for task in sending:
+                task.cancel()
+            await asyncio.wait([asyncio.create_task(one.close()) for one in connections], timeout=2)
 
 
-def _take_results(sending: Sending, idle: list[SmtpConnection]) -> list[SentEmail]:
-    results = []
-    for task in [task for task in sending if task.done()]:
-        _, connection = sending.pop(task)
+async def _record_results(
+    leader: Leadership, sending: Sending, idle: list[SmtpConnection], clock: Clock
+) -> list[SmtpResult]:
+    """Store and return the answers that the relay has given, and make their connections `idle`.
+
+    Each answer has a transaction of its own: one that changed several emails could wait for a transaction
+    that erases or cancels the same ones, and that one for it."""
+    ended = take_results(sending)
+    for (_, connection), (email, result) in ended:
         idle.append(connection)
-        results.append(task.result())
-    return results
-
-
-async def _record_results(leader: Leadership, results: Sequence[SentEmail], clock: Clock) -> None:
-    """Store each answer of the relay in a transaction of its own: one that changed several emails could wait
-    for a transaction that erases or cancels the same ones, and that one for it."""
-    for email, result in results:
         await leader.run(_record_result, email, result, clock())
         log.info("email.sent", email=email.id, result=type(result).__name__.lower())
+    return [result for _, (_, result) in ended]
 
 
 def _record_result(connection: Connection, email: DueEmail, result: SmtpResult, now: Instant) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from msgspec import Struct
-from sqlalchemy import Connection, Row, case, select, update
+from sqlalchemy import ColumnElement, Connection, Row, case, select, update
 
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.parse_email import parse_email
@@ -37,6 +37,7 @@ from services.support.installation.profile.store import read_brand
 from services.support.tables import ERASED, outgoing_emails
 from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from shared.database import Clock, insert_missing
+from shared.database.queues import is_due
 from shared.errors import InvalidRequest, NotFound
 from shared.time import HOUR, MINUTE, SECOND, Instant
 
@@ -153,7 +154,7 @@ def _find_first_of_each_purpose(
     purpose to the next, so that a long queue takes no longer than a short one."""
     due = (
         select(_columns.next_attempt_at, _columns.id, _columns.purpose)
-        .where(_columns.state == "waiting", _columns.next_attempt_at <= now, _columns.id.not_in(in_progress))
+        .where(_columns.state == "waiting", is_due(outgoing_emails, now), _columns.id.not_in(in_progress))
         .order_by(_columns.purpose, _columns.next_attempt_at, _columns.id)
         .limit(limit)
     )
@@ -236,11 +237,13 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
 
 def cancel_emails(connection: Connection, notification: str, reason: str) -> None:
     """Do not send the notification's emails that our relay does not have yet."""
-    connection.execute(
-        update(outgoing_emails)
-        .where(_columns.notification == notification, _columns.state == "waiting")
-        .values(state="cancelled", next_attempt_at=None, reason=reason)
-    )
+    cancel_waiting(connection, _columns.notification == notification, reason=reason)
+
+
+def cancel_waiting(connection: Connection, *conditions: ColumnElement[bool], **values: object) -> None:
+    """Do not send the waiting emails that meet the conditions, and store `values` in their rows."""
+    waiting = update(outgoing_emails).where(*conditions, _columns.state == "waiting")
+    connection.execute(waiting.values(state="cancelled", next_attempt_at=None, **values))
 
 
 def erase_recipient(connection: Connection, contact: str) -> int:
@@ -248,11 +251,7 @@ def erase_recipient(connection: Connection, contact: str) -> int:
     there were. Those that wait are not sent."""
     theirs = (_columns.contact == contact) & (_columns.data.is_not(None) | _columns.recipient.is_not(None))
     unpack_dependants(connection, theirs)
-    connection.execute(
-        update(outgoing_emails)
-        .where(theirs, _columns.state == "waiting")
-        .values(state="cancelled", next_attempt_at=None)
-    )
+    cancel_waiting(connection, theirs)
     erased = update(outgoing_emails).where(theirs).values(recipient=None, reason=ERASED, **NO_DATA)
     return connection.execute(erased).rowcount
 
@@ -262,11 +261,7 @@ def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
     customer's address, and the subjects of everybody's tickets. Those that wait are not sent."""
     theirs = _columns.account.in_(accounts), _columns.purpose == "statement", _columns.data.is_not(None)
     unpack_dependants(connection, *theirs)
-    connection.execute(
-        update(outgoing_emails)
-        .where(*theirs, _columns.state == "waiting")
-        .values(state="cancelled", next_attempt_at=None, reason=ERASED)
-    )
+    cancel_waiting(connection, *theirs, reason=ERASED)
     connection.execute(update(outgoing_emails).where(*theirs).values(NO_DATA))
 
 

@@ -13,7 +13,7 @@ from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, inse
 
 from services.support.contacts.contacts import find_by_address
 from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, digest_of, new_link_secret
-from services.support.email.sending.outbox import queue_email
+from services.support.email.sending.outbox import cancel_waiting, queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
 from services.support.installation.backups.review import are_links_paused
@@ -102,12 +102,8 @@ def make_link(connection: Connection, table: Table, row: dict[str, str], site_ur
 def _forget_old_links(connection: Connection, table: Table, now: int) -> None:
     """Deletes links that count no more. Expired ones that still wait for the relay are not sent."""
     connection.execute(delete(table).where(table.c.created_at <= now - DAY))
-    c = outgoing_emails.c
-    connection.execute(
-        update(outgoing_emails)
-        .where(c.state == "waiting", c.purpose == PURPOSE, c.created_at <= now - LINK_MS)
-        .values(state="cancelled", next_attempt_at=None, data=None, reason="its link has expired")
-    )
+    expired = outgoing_emails.c.purpose == PURPOSE, outgoing_emails.c.created_at <= now - LINK_MS
+    cancel_waiting(connection, *expired, data=None, reason="its link has expired")
 
 
 def use_link(connection: Connection, secret: str, now: int, table: Table = sign_in_links) -> Row[Any] | None:
