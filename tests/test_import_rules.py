@@ -96,6 +96,12 @@ LAYERS = {
         "settings",  # it builds the rules, limits and choices of the subjects below
         *("imports", "restore", "stripe_sync", "statements"),
     ),
+    "services/support": (
+        *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
+        *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),
+    ),
+    "services/support/email": ("templates", "writing", "reading", "imap", "sending"),
+    "services/support/installation": ("profile", "backups", "setup", "rejections", "sign_in", "staff"),
     "services/sla": ("projections", "runtime", "late_facts", "figures", "checkpoints", "audit"),
     PROJECTIONS: ("rules_version", "states", "measures", "promises", "engine"),
 }

@@ -10,8 +10,7 @@ from fastapi import FastAPI
 from sqlalchemy import Engine
 
 from services.support import metrics
-from services.support.contacts.api import contact_routes
-from services.support.contacts.import_contacts import contact_import_routes
+from services.support.contacts.api import contact_import_routes, contact_routes
 from services.support.email.sending.api import outbox_routes
 from services.support.help_desks.api import help_desk_routes
 from services.support.help_desks.zammad.api import BODY_BYTES, PATH, webhook_routes
@@ -22,11 +21,9 @@ from services.support.installation.profile.api import profile_routes
 from services.support.installation.rejections.api import rejection_routes
 from services.support.installation.setup.api import setup_routes
 from services.support.installation.sign_in.api import sign_in_routes
-from services.support.installation.staff.api import staff_access_routes
-from services.support.notifications.api import notification_routes
-from services.support.notifications.statement_api import statement_routes
+from services.support.installation.staff.api import staff_access_routes, staff_routes
+from services.support.notifications.api import notification_routes, statement_routes
 from services.support.settings import TOKEN, SupportSettings
-from services.support.staff import staff_routes
 from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
 from services.support.tickets.api.portal import portal_ticket_routes

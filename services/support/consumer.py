@@ -28,14 +28,9 @@ from services.support.notifications.pending_notifications import (
 )
 from services.support.settings import SupportSettings
 from services.support.subscriptions.early_cancellations import store_missing_starts
+from services.support.subscriptions.store import QuotaEvent, apply_quota_events, apply_subscription_events
 from services.support.tables import activity, positions
-from services.support.tickets.apply_events import (
-    DeadlineEvent,
-    QuotaEvent,
-    apply_deadline_event,
-    apply_quota_events,
-    apply_subscription_events,
-)
+from services.support.tickets.apply_events import DeadlineEvent, apply_deadline_event
 from shared import events
 from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction

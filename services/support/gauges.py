@@ -10,13 +10,14 @@ from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
 from services.support import metrics
 from services.support.email.reading.severity import SEVERITIES
-from services.support.email.sending.sending_limits import BULK, NO_LIMITS, SendingLimits
+from services.support.email.sending.sending_limits import BULK
 from services.support.help_desks.polling import list_polls
-from services.support.notifications.pending_notifications import PENDING
+from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.settings import SupportSettings
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import (
     EVENT_OUTBOX,
+    PENDING,
     messages,
     notifications,
     outgoing_emails,

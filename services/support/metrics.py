@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from typing import get_args
+from typing import Literal, get_args
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
-from services.support.notifications.pending_notifications import PENDING
-from services.support.tickets.acknowledgements import AcknowledgementResult
+from services.support.tables import PENDING
 from shared.contracts.support.inbox import MessageState
 from shared.contracts.support.outbox import DeliveryState
 from shared.runtime.metrics import register_process_metrics
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 
+AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]
+"""What became of a ticket's acknowledgement: in the outbox; not wanted any more; the sender got enough of
+them; nobody to write to."""
 RESPONSES = ("waiting", "at-risk", "missed", "met", "late")
 QUOTA_USED = ("left", "warned", "used-up")
 

@@ -11,12 +11,9 @@ from msgspec.structs import replace
 from pydantic import AfterValidator, BeforeValidator, Field, SecretStr, field_validator, model_validator
 from pydantic_settings import NoDecode, SettingsConfigDict
 
-from services.support.email.imap.imap_folder import Mailbox, Tls
-from services.support.email.sending.delivery import DeliveryOptions
-from services.support.email.sending.sending_limits import SendingLimits
-from services.support.email.sending.smtp_session import SmtpRelay
 from services.support.mail_servers.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
 from services.support.mail_servers.oauth_grant import access_tokens, login_kind
+from services.support.mail_servers.options import DeliveryOptions, Mailbox, SendingLimits, SmtpRelay, Tls
 from shared.alerts.kinds import parse_kinds
 from shared.contracts.support.setup import Login
 from shared.events import Severity

@@ -29,6 +29,7 @@ from sqlalchemy import (
 )
 
 from shared.activity.store import activity_table
+from shared.contracts.support.notifications import State
 from shared.database import DatabaseConfig
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
@@ -362,6 +363,35 @@ mailbox_positions = Table(
 )
 """The highest UID that was ingested from each mailbox, stored in the same transaction."""
 
+
+WAITING = "waiting"
+"""In `mailbox_backlog`, an email that is to be ingested. Any other state is the reason why it is skipped."""
+
+mailbox_connections = Table(
+    "mailbox_connections",
+    metadata,
+    Column("mailbox", String(300), primary_key=True),
+    Column("uidvalidity", BigInteger, nullable=False),
+    Column("connected_at", BigInteger, nullable=False),
+    Column("last_uid", BigInteger, nullable=False),
+)
+"""`last_uid` is the highest UID that the folder had when it was first opened with this UIDVALIDITY.
+
+A row without a `mailbox` is from the upgrade of a version that did not record connections and had ingested
+nothing from a folder; `connected_at` is its first start."""
+
+mailbox_backlog = Table(
+    "mailbox_backlog",
+    metadata,
+    Column("mailbox", String(300), primary_key=True),
+    Column("uidvalidity", BigInteger, primary_key=True),
+    Column("uid", BigInteger, primary_key=True),
+    Column("received_at", BigInteger, nullable=False),
+    Column("state", String(20), nullable=False),
+    Index("mailbox_backlog_by_state", "mailbox", "state", "uid"),
+)
+"""The emails below a mailbox's position that were not ingested."""
+
 ticket_message_ids = Table(
     "ticket_message_ids",
     metadata,
@@ -533,6 +563,9 @@ notifications = Table(
 """What customers or staff have to be told of, with the event (JSON) that caused it. Its emails are written
 not before `next_attempt_at`; `reason` says why it still waits, or why it was cancelled."""
 
+PENDING: tuple[State, ...] = ("pending", "no-recipient")
+"""The states of notifications whose emails are still to be written."""
+
 announced_credits = Table(
     "announced_credits",
     metadata,
@@ -575,5 +608,27 @@ rejection_offsets = Table(
     Column("digest", String(64), nullable=False),
 )
 """The last record that was read of `sla.rejected` and of `dead.letters`."""
+
+profile = Table(
+    "profile", metadata, Column("field", String(20), primary_key=True), Column("value", Text, nullable=False)
+)
+"""The vendor's profile, with a row for each field."""
+
+skipped_steps = Table(
+    "skipped_steps",
+    metadata,
+    Column("step", String(20), primary_key=True),
+    Column("skipped_at", BigInteger, nullable=False),
+    author_column(),
+)
+"""The steps of the setup that staff do not need."""
+
+refresh_tokens = Table(
+    "refresh_tokens",
+    metadata,
+    Column("digest", String(64), primary_key=True),
+    Column("encrypted", Text, nullable=False),
+)
+"""The mail provider's newest refresh token, encrypted."""
 
 activity = activity_table(metadata)

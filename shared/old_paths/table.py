@@ -300,7 +300,6 @@ MODULES = {
     "services.support.backlog": "services.support.inbox.backlog",
     "services.support.backlog.api": "services.support.inbox.backlog.api",
     "services.support.backlog.choose_emails": "services.support.inbox.backlog.choose_emails",
-    "services.support.backlog.tables": "services.support.inbox.backlog.tables",
     "services.support.backups": "services.support.installation.backups",
     "services.support.backups.api": "services.support.installation.backups.api",
     "services.support.backups.review": "services.support.installation.backups.review",
@@ -351,7 +350,6 @@ MODULES = {
     "services.support.profile": "services.support.installation.profile",
     "services.support.profile.api": "services.support.installation.profile.api",
     "services.support.profile.logo": "services.support.installation.profile.logo",
-    "services.support.profile.overrides": "services.support.installation.profile.overrides",
     "services.support.profile.store": "services.support.installation.profile.store",
     "services.support.rejections": "services.support.installation.rejections",
     "services.support.rejections.api": "services.support.installation.rejections.api",
@@ -363,7 +361,6 @@ MODULES = {
     "services.support.setup.api": "services.support.installation.setup.api",
     "services.support.sign_in": "services.support.installation.sign_in",
     "services.support.sign_in.api": "services.support.installation.sign_in.api",
-    "services.support.sign_in.end_access": "services.support.installation.sign_in.end_access",
     "services.support.sign_in.links": "services.support.installation.sign_in.links",
     "services.support.sign_in.secret_values": "services.support.email.sending.link_secrets",
     "services.support.sign_in.sessions": "services.support.installation.sign_in.sessions",
@@ -771,16 +768,31 @@ NAMES: dict[str, dict[str, str]] = {
     "services.status.terms.api": {
         "shared.contracts.status.terms": "PublishedTermsResponse TermsResponse TermsWarning"
     },
+    "services.support.backlog.tables": {
+        "services.support.inbox.store": "remove_waiting",
+        "services.support.tables": "WAITING mailbox_backlog mailbox_connections",
+    },
     "services.support.contacts.accounts": {"shared.contracts.support.contacts": "Account"},
     "services.support.contacts.contacts": {"shared.contracts.support.contacts": "Recipient"},
     "services.support.contacts.import_contacts": {
-        "shared.contracts.support.contacts": "ContactOutcome ImportedContacts"
+        "services.support.contacts.api": "contact_import_routes",
+        "shared.contracts.support.contacts": "ContactOutcome ImportedContacts",
     },
+    "services.support.email.imap.imap_folder": {"services.support.mail_servers.options": "Mailbox Tls"},
     "services.support.email.reading.attachments": {"shared.contracts.support.inbox": "Attachment"},
+    "services.support.email.sending.delivery": {"services.support.mail_servers.options": "DeliveryOptions"},
+    "services.support.email.sending.link_secrets": {
+        "services.support.installation.sign_in.links": "digest_of"
+    },
     "services.support.email.sending.outbox": {"shared.contracts.support.outbox": "EmailWithText ListedEmail"},
+    "services.support.email.sending.sending_limits": {
+        "services.support.mail_servers.options": "NO_LIMITS SendingLimits"
+    },
+    "services.support.email.sending.smtp_session": {"services.support.mail_servers.options": "SmtpRelay"},
     "services.support.email.writing.translations": {
         "shared.locales.durations": "format_duration=format_minutes_nowrap"
     },
+    "services.support.help_desks.registry": {"services.support.tickets.ticket_events": "is_from_help_desk"},
     "services.support.help_desks.zammad.apply_delivery": {
         "services.support.help_desks.zammad.deprecated": "KINDS",
         "shared.contracts.support.zammad": "DeliveryResult",
@@ -792,23 +804,50 @@ NAMES: dict[str, dict[str, str]] = {
     "services.support.inbox.api": {"shared.contracts.support.inbox": "DiscardedEmails ErasedMessage"},
     "services.support.inbox.backlog.api": {"shared.contracts.support.inbox": "ImportedEmails SkippedEmails"},
     "services.support.inbox.message_queries": {
-        "shared.contracts.support.inbox": "Message MessageWithFiles MessageWithText"
+        "services.support.email.reading.received_emails": "get_message read_raw_message with_files",
+        "services.support.inbox.store": "list_messages list_quarantine list_quarantined_accounts",
+        "shared.contracts.support.inbox": "Message MessageWithFiles MessageWithText",
+        "shared.contracts.support.requests.inbox": "MessageFilter",
+    },
+    "services.support.inbox.store": {"services.support.email.reading.received_emails": "lock_inbox"},
+    "services.support.installation.profile.store": {
+        "services.support.email.writing.brand_email": "read_brand",
+        "services.support.tables": "profile",
     },
     "services.support.installation.rejections.store": {"shared.contracts.support.rejections": "Rejection"},
-    "services.support.installation.setup.api": {"shared.contracts.support.setup": "SetupResponse"},
+    "services.support.installation.setup.api": {
+        "services.support.tables": "skipped_steps",
+        "shared.contracts.support.setup": "SetupResponse",
+    },
     "services.support.installation.sign_in.api": {"shared.contracts.support.portal": "Vendor"},
+    "services.support.installation.sign_in.links": {
+        "services.support.contacts.portal_access": "find_due_contact send_link"
+    },
     "services.support.installation.sign_in.sessions": {
-        "shared.contracts.support.portal": "NewSession SignedInContact"
+        "services.support.contacts.portal_access": "check_session start_session",
+        "shared.contracts.support.portal": "NewSession SignedInContact",
     },
+    "services.support.mail_servers.refresh_tokens": {"services.support.tables": "refresh_tokens"},
     "services.support.notifications.api": {"shared.contracts.support.notifications": "ErasedEmails"},
-    "services.support.notifications.pending_notifications": {
-        "shared.contracts.support.notifications": "PendingNotification"
+    "services.support.notifications.handover": {
+        "services.support.tickets.ticket_commands": "awaits_assignee"
     },
+    "services.support.notifications.pending_notifications": {
+        "services.support.tables": "PENDING",
+        "shared.contracts.support.notifications": "PendingNotification",
+    },
+    "services.support.notifications.statement_api": {
+        "services.support.notifications.api": "statement_routes"
+    },
+    "services.support.profile.overrides": {"services.support.installation.profile.store": "apply_profile"},
+    "services.support.sign_in.end_access": {"services.support.installation.sign_in.sessions": "end_access"},
     "services.support.staff": {
+        "services.support.installation.staff.api": "StaffPath staff_routes",
         "shared.contracts.support.requests.staff": "StaffName",
         "shared.contracts.support.staff": "StaffMember",
     },
     "services.support.subscriptions.remaining_quota": {"shared.contracts.support.contacts": "RemainingQuota"},
+    "services.support.tickets.acknowledgements": {"services.support.metrics": "AcknowledgementResult"},
     "services.support.tickets.api": {
         "services.support.tickets.api.attachments": "attachment_routes",
         "services.support.tickets.api.tickets": "StatusChange TicketId ticket_routes",
@@ -833,6 +872,12 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.support.tickets.api.reply_templates": {
         "shared.contracts.support.staff": "ReplyTemplate TemplateText"
+    },
+    "services.support.tickets.apply_events": {
+        "services.support.subscriptions.store": (
+            "QuotaEvent apply_quota_event apply_quota_events apply_subscription_event "
+            "apply_subscription_events"
+        )
     },
     "services.support.tickets.find_tickets": {"shared.contracts.support.tickets": "TicketCounts"},
     "services.support.tickets.notes": {"shared.contracts.support.tickets": "Note"},

@@ -10,8 +10,8 @@ from cli.commands.email import app
 from cli.local.ports import HOST, free_port
 from services.support.email.sending.outbox import queue_email
 from services.support.inbox.backlog.choose_emails import mailbox_name
-from services.support.inbox.backlog.tables import mailbox_backlog
 from services.support.settings import SupportSettings
+from services.support.tables import mailbox_backlog
 from shared.database import write_transaction
 from shared.time import MINUTE, parse_instant
 from tests.console.console import new_console, sign_in

@@ -12,7 +12,7 @@ from services.support.email.sending.delivery import deliver_emails
 from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
 from services.support.email.server_certificates import list_mail_servers
 from services.support.inbox.diagnose_mail import diagnose
-from services.support.mail_servers.refresh_tokens import refresh_tokens
+from services.support.tables import refresh_tokens
 from shared.database import wall_clock, write_transaction
 from shared.security.certificate_watch import read_expiries
 from tests.mail.oauth_server import OAuthServer

@@ -13,8 +13,8 @@ from cli.format1.databases.new_database import NewDatabase
 from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.positions import is_handled
 from services.support.email.reading.threads import message_id_digest
-from services.support.notifications.pending_notifications import PENDING, make_id
-from services.support.tables import ERASED
+from services.support.notifications.pending_notifications import make_id
+from services.support.tables import ERASED, PENDING
 from shared import events
 from shared.events.codec import decode_emitted_event, encode
 from shared.topics import DEADLINES, NOTICES, QUOTA

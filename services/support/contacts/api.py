@@ -9,12 +9,19 @@ from sqlalchemy import Engine
 
 from services.support.contacts import contacts
 from services.support.contacts.accounts import find_accounts, select_account_ids
+from services.support.contacts.import_contacts import import_contacts
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tickets.people import erase_contact
 from shared.contracts.fields import ID
-from shared.contracts.support.contacts import Account, Contact, ErasedContact, RemainingQuota
+from shared.contracts.support.contacts import (
+    Account,
+    Contact,
+    ErasedContact,
+    ImportedContacts,
+    RemainingQuota,
+)
 from shared.contracts.support.fields import EmailAddress
-from shared.contracts.support.requests.contacts import AccountQuery, PutContact
+from shared.contracts.support.requests.contacts import AccountQuery, ImportContacts, PutContact
 from shared.database import Clock, read_transaction, write_transaction
 from shared.web.api import Text
 from shared.web.paging import PAGED, CutPage
@@ -90,5 +97,18 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
     def erase_sender(address: Annotated[EmailAddress, Path()]) -> ErasedContact:
         """Erase somebody who wrote from this address and is not a contact."""
         return erase_contact.erase_sender(engine, address, clock)
+
+    return routes
+
+
+def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(tags=["people"])
+
+    @routes.post("/contact-imports")
+    def import_all(body: ImportContacts) -> ImportedContacts:
+        """Add the contacts that are new, in one transaction. The same request again changes nothing."""
+        with (read_transaction if body.dry_run else write_transaction)(engine) as connection:
+            return import_contacts(connection, body, clock)
 
     return routes

@@ -8,7 +8,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, delete, insert, select, true, update
 
-from services.support.installation.sign_in.end_access import end_access
+from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import addresses, contacts
 from shared.contracts.support.contacts import Contact
 from shared.database import Clock, lock_name, upsert

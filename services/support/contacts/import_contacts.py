@@ -7,38 +7,27 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from fastapi import APIRouter
-from sqlalchemy import Connection, Engine, Row, insert, select, update
+from sqlalchemy import Connection, Row, insert, select, update
 
 from services.support.contacts.contacts import IS_CONTACT
-from services.support.notifications.pending_notifications import PENDING
-from services.support.tables import addresses, contacts, notifications
+from services.support.tables import PENDING, addresses, contacts, notifications
 from shared.contracts.support.contacts import ContactOutcome, ImportedContacts
 from shared.contracts.support.requests.contacts import ImportContacts, ImportedContact
-from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database import Clock, lock_name
 from shared.web.author import current_author
 
 _MAX_IN_QUERY = 500
 
 
-def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
-    routes = APIRouter(tags=["people"])
-
-    @routes.post("/contact-imports")
-    def import_all(body: ImportContacts) -> ImportedContacts:
-        """Add the contacts that are new, in one transaction. The same request again changes nothing."""
-        if body.dry_run:
-            with read_transaction(engine) as connection:
-                return _compare(connection, body.contacts, _find_owners(connection, body.contacts))
-        with write_transaction(engine) as connection:
-            lock_name(connection, "contacts")
-            owners = _find_owners(connection, body.contacts)
-            result = _compare(connection, body.contacts, owners)
-            _store(connection, list(zip(body.contacts, result.contacts, strict=True)), owners, clock)
-            return result
-
-    return routes
+def import_contacts(connection: Connection, body: ImportContacts, clock: Clock) -> ImportedContacts:
+    """What becomes of each contact. Unless it is a dry run, new contacts and names are stored."""
+    if not body.dry_run:
+        lock_name(connection, "contacts")
+    owners = _find_owners(connection, body.contacts)
+    result = _compare(connection, body.contacts, owners)
+    if not body.dry_run:
+        _store(connection, list(zip(body.contacts, result.contacts, strict=True)), owners, clock)
+    return result
 
 
 def _in_parts(values: set[str]) -> Iterator[list[str]]:

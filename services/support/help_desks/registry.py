@@ -33,8 +33,3 @@ HELP_DESKS = (
 def desks_in_use(settings: SupportSettings) -> list[HelpDesk]:
     """The help desks that the settings switch on."""
     return [desk for desk in HELP_DESKS if desk.is_on(settings)]
-
-
-def is_from_help_desk(origin: str) -> bool:
-    """Whether a ticket with this `origin` is answered in a help desk."""
-    return any(origin.startswith(f"{desk.name}/") for desk in HELP_DESKS)

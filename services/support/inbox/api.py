@@ -11,15 +11,9 @@ from sqlalchemy import Engine, Row
 from services.support.email.reading.attachments import download_attachment
 from services.support.email.reading.forwards import find_forwarded_sender
 from services.support.email.reading.own_addresses import is_staff
+from services.support.email.reading.received_emails import get_message, read_raw_message, with_files
 from services.support.inbox import email_commands
-from services.support.inbox.message_queries import (
-    get_message,
-    list_messages,
-    list_quarantine,
-    list_quarantined_accounts,
-    read_raw_message,
-    with_files,
-)
+from services.support.inbox.store import list_messages, list_quarantine, list_quarantined_accounts
 from services.support.settings import SupportSettings
 from services.support.tickets.people.erase_contact import erase_message
 from services.support.tickets.ticket_queries import read_ticket

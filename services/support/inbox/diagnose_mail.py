@@ -16,18 +16,19 @@ from msgspec.structs import replace
 from sqlalchemy import inspect
 from sqlalchemy.exc import SQLAlchemyError
 
-from services.support.email.imap.imap_folder import ImapFolder, Mailbox, is_session_trouble
+from services.support.email.imap.imap_folder import ImapFolder, is_session_trouble
 from services.support.email.imap.mailbox import SERVER_ERRORS, explain_error
 from services.support.email.reading.mime_parts import parse_headers
 from services.support.email.sending.bounces import new_return_token
 from services.support.email.sending.smtp_client import SESSION_ERRORS, explain_failure
-from services.support.email.sending.smtp_session import SmtpRelay, open_session
+from services.support.email.sending.smtp_session import open_session
 from services.support.inbox.backlog.choose_emails import find_skip_reason
 from services.support.inbox.diagnose_authentication import diagnose_headers
 from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
-from services.support.mail_servers.refresh_tokens import keep_refresh_token, refresh_tokens
+from services.support.mail_servers.options import Mailbox, SmtpRelay
+from services.support.mail_servers.refresh_tokens import keep_refresh_token
 from services.support.settings import SupportSettings
-from services.support.tables import SUPPORT_DATABASE
+from services.support.tables import SUPPORT_DATABASE, refresh_tokens
 from shared.database import DatabaseUnusable, file_of, open_engine, parsed_url, wall_clock
 from shared.runtime.diagnosis import Diagnosis
 from shared.settings import HomeSettings, SettingsInvalid

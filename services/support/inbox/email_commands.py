@@ -12,14 +12,14 @@ from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.forwards import find_forwarded_sender
 from services.support.email.reading.own_addresses import is_staff
+from services.support.email.reading.received_emails import get_message, lock_inbox, read_raw_message
 from services.support.email.reading.severity import parse_severity
 from services.support.email.reading.threads import link_message, message_id_digest, referenced_ticket_ids
 from services.support.inbox.classify_email import classify_email, is_for_outsider
 from services.support.inbox.email_context import EmailContext, read_referenced_tickets
 from services.support.inbox.ingest_email import apply_decision
-from services.support.inbox.message_queries import get_message, read_raw_message
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
-from services.support.inbox.store import RELEASABLE, lock_inbox
+from services.support.inbox.store import RELEASABLE
 from services.support.settings import SupportSettings
 from services.support.tables import messages, ticket_message_ids
 from services.support.tickets.full_text import index_ticket

@@ -17,19 +17,20 @@ from services.support import metrics
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import read_attachments
 from services.support.email.reading.parse_email import parse_email
+from services.support.email.reading.received_emails import lock_inbox
 from services.support.email.reading.threads import find_linked_ticket, link_message
 from services.support.email.sending.bounces import Bounce, parse_bounce
 from services.support.email.sending.outbox import get_email, is_own_message, record_bounce
 from services.support.inbox.classify_email import REACTION, Decision, classify_email
 from services.support.inbox.email_context import EmailContext, read_context
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
-from services.support.inbox.store import HandledEmail, advance_position, lock_inbox, store_message
+from services.support.inbox.store import HandledEmail, advance_position, store_message
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
-from services.support.notifications.handover import awaits_assignee
 from services.support.settings import SupportSettings
 from services.support.tables import ERASED
 from services.support.tickets.replies import queue_reply
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.ticket_commands import awaits_assignee
 from services.support.tickets.ticket_events import (
     NewTicket,
     email_origin,

@@ -9,16 +9,17 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
 from services.support.contacts.contacts import get_contact
+from services.support.contacts.portal_access import check_session
 from services.support.email.imap.mailbox import FetchedEmail
+from services.support.email.reading.received_emails import lock_inbox
 from services.support.email.reading.threads import link_message
 from services.support.email.writing.compose_email import Email, compose_email, make_message_id
 from services.support.help_desks.registry import desks_in_use
 from services.support.inbox.ingest_email import NO_UID
 from services.support.inbox.received_email import parse_received_email
-from services.support.inbox.store import HandledEmail, lock_inbox, store_message
+from services.support.inbox.store import HandledEmail, store_message
 from services.support.installation.profile.store import read_profile
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
-from services.support.installation.sign_in.sessions import check_session
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.subscriptions.plans import plan_on, read_plans

@@ -1,20 +1,32 @@
-"""Store every email that came in, with what became of it, and how far each mailbox has been read."""
+"""Store and find the emails that came in, with what became of them, and how far each mailbox was read."""
 
 from __future__ import annotations
 
-from msgspec import Struct
-from sqlalchemy import Connection, insert, select
+from typing import Any
 
-from services.support.inbox.backlog.tables import remove_waiting
+from msgspec import Struct
+from sqlalchemy import Connection, Row, delete, func, insert, select
+
+from services.support.contacts.tagged_addresses import read_owners
 from services.support.inbox.received_email import ReceivedEmail
-from services.support.tables import PERSONAL, mailbox_positions, messages, raw_messages
+from services.support.tables import (
+    PERSONAL,
+    WAITING,
+    mailbox_backlog,
+    mailbox_positions,
+    messages,
+    raw_messages,
+)
 from services.support.tickets.full_text import index_ticket
-from shared.contracts.support.inbox import MessageState
-from shared.database import Clock, lock_name, upsert
+from shared.contracts.support.inbox import MessageState, QuarantinedAccount
+from shared.contracts.support.requests.inbox import MessageFilter
+from shared.database import Clock, upsert
 
 RELEASABLE = ("quarantined", "automatic", "discarded")
 """The states of emails that a person may still turn into a ticket."""
 
+_QUARANTINE_LENGTH = 500
+_SENDERS_MOST = 10_000
 _TEXT_LENGTH = 200_000
 
 
@@ -28,12 +40,6 @@ class HandledEmail(Struct, frozen=True):
     contact: str | None = None
     erased: bool = False
     is_note: bool = False
-
-
-def lock_inbox(connection: Connection) -> None:
-    """Handle emails one at a time. Take this lock before that of any ticket, or two transactions could wait
-    for each other."""
-    lock_name(connection, "support.inbox")
 
 
 def store_message(
@@ -93,3 +99,54 @@ def advance_position(connection: Connection, mailbox: str, email: ReceivedEmail)
     row = {"mailbox": mailbox, "uidvalidity": place.uidvalidity, "uid": place.uid}
     is_new = upsert(connection, mailbox_positions, row, only_if=mailbox_positions.c.uid < place.uid)
     return is_new or remove_waiting(connection, mailbox, place.uidvalidity, place.uid)
+
+
+def remove_waiting(connection: Connection, mailbox: str, uidvalidity: int, uid: int) -> bool:
+    """Take an email off the backlog. Returns False if it did not wait there."""
+    c = mailbox_backlog.c
+    this = (c.mailbox == mailbox) & (c.uidvalidity == uidvalidity) & (c.uid == uid)
+    return bool(connection.execute(delete(mailbox_backlog).where(this, c.state == WAITING)).rowcount)
+
+
+def list_messages(connection: Connection, wanted: MessageFilter) -> list[Row[Any]]:
+    """The emails as rows of `messages` without their text, the latest first."""
+    c = messages.c
+    query = select(*(column for column in c if column.name != "text"))
+    for column in ("state", "contact", "ticket"):
+        if (value := getattr(wanted, column)) is not None:
+            query = query.where(c[column] == value)
+    if wanted.message_id is not None:
+        query = query.where(c.message_id == f"<{wanted.message_id.strip('<>')}>")
+    if wanted.sender is not None:
+        query = query.where(func.lower(c.sender) == wanted.sender.lower())
+    if wanted.since is not None:
+        query = query.where(c.received_at >= wanted.since)
+    if wanted.until is not None:
+        query = query.where(c.received_at < wanted.until)
+    if wanted.before is not None:
+        query = query.where(c.message < wanted.before)
+    return list(connection.execute(query.order_by(c.message.desc()).limit(wanted.limit)))
+
+
+def list_quarantine(connection: Connection, *, automatic: bool | None = None) -> list[Row[Any]]:
+    """The emails in quarantine, at most 500: what people wrote before what machines did, the oldest first.
+    `automatic` asks for one of the two."""
+    c = messages.c
+    from_machine = c.automatic.is_not(None)
+    query = select(messages).where(c.state == "quarantined")
+    if automatic is not None:
+        query = query.where(from_machine if automatic else ~from_machine)
+    return list(
+        connection.execute(query.order_by(from_machine, c.received_at, c.message).limit(_QUARANTINE_LENGTH))
+    )
+
+
+def list_quarantined_accounts(connection: Connection, since: int) -> list[QuarantinedAccount]:
+    """The accounts whose contacts seem to have sent a quarantined email after `since` (ms)."""
+    c = messages.c
+    sender, at = func.lower(c.sender), func.max(c.received_at)
+    query = select(sender, at).where(c.state == "quarantined", c.received_at > since, c.sender.is_not(None))
+    latest = dict(connection.execute(query.group_by(sender).order_by(at.desc()).limit(_SENDERS_MOST)).all())
+    owners = read_owners(connection, list(reversed(latest)))  # an account's latest email comes last, and wins
+    accounts = {one.account: latest[address] for address, one in owners.items() if one.is_present}
+    return [QuarantinedAccount(account=account, at=at) for account, at in accounts.items()]

@@ -11,18 +11,11 @@ import threading
 from base64 import urlsafe_b64encode
 
 from cryptography.fernet import Fernet
-from sqlalchemy import Column, Connection, Engine, String, Table, Text, select
+from sqlalchemy import Connection, Engine, select
 
-from services.support.tables import metadata
+from services.support.tables import refresh_tokens
 from shared.database import lock_name, read_transaction, upsert, write_transaction
 from shared.web.oauth import AccessToken, AccessTokens, RefreshToken
-
-refresh_tokens = Table(
-    "refresh_tokens",
-    metadata,
-    Column("digest", String(64), primary_key=True),
-    Column("encrypted", Text, nullable=False),
-)
 
 _RENEWING = threading.Lock()
 

@@ -1,4 +1,4 @@
-"""The API's routes about notifications: the status page's emails, and what still has to be written."""
+"""The API's routes about notifications: the emails that other services ask for, and what is pending."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Body, Path, Query
-from sqlalchemy import Engine
+from sqlalchemy import Engine, select
 
 from services.support.email.sending.outbox import erase_statements
+from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
 from services.support.notifications.invoice_emails import (
     invoice_recipient,
     list_deliveries,
@@ -18,6 +19,8 @@ from services.support.notifications.pending_notifications import list_pending
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
+from services.support.tables import tickets
+from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.people.erase_contact import erase_emails
 from shared.contracts.fields import ID
 from shared.contracts.support.notifications import (
@@ -27,12 +30,15 @@ from shared.contracts.support.notifications import (
     InvoiceEmailState,
     NotificationState,
     PendingNotification,
+    QueuedEmails,
 )
+from shared.contracts.support.requests.customer_emails import CreditEmail, StatementEmail
 from shared.contracts.support.requests.invoice_email import DeliveryQuery, InvoiceEmail
 from shared.contracts.support.requests.status_notifications import StatusNotifications
 from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.runtime.failpoints import failpoint
+from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
 
 
@@ -91,5 +97,33 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         contact = f"status-{subscriber}"
         with write_transaction(engine) as connection:
             return ErasedEmails(contact=contact, emails=erase_emails(connection, contact))
+
+    return routes
+
+
+def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes that billing needs for statements, and for the emails with them and about credits."""
+    routes = APIRouter(tags=["notifications"])
+
+    @routes.get("/accounts/{account}/ticket-subjects")
+    def subjects(account: AnyId, ticket: Annotated[list[AnyId], Query(max_length=100)]) -> dict[str, str]:
+        """The subjects of those of the tickets that belong to the account and have one. One that was
+        withdrawn may have moved to another customer, and is left out. `ticket` may be repeated."""
+        c = tickets.c
+        query = select(tickets).where(c.account == account, c.ticket.in_(ticket), c.status != "withdrawn")
+        with read_transaction(engine) as connection:
+            return read_own_subjects(connection, account, connection.execute(query).all())
+
+    @routes.post("/statement-emails")
+    def queue_statement(body: StatementEmail) -> QueuedEmails:
+        """Email a statement to the contacts who read its language. Each gets that of a month once."""
+        with write_transaction(engine) as connection:
+            return queue_statement_emails(connection, settings, body, clock())
+
+    @routes.post("/credit-emails")
+    def queue_credits(body: CreditEmail) -> QueuedEmails:
+        """Email an account's contacts what is new about its credits."""
+        with write_transaction(engine) as connection:
+            return queue_credit_emails(connection, settings, body, clock())
 
     return routes

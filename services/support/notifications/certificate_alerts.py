@@ -9,7 +9,7 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError
 
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone

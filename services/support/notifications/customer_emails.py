@@ -15,7 +15,7 @@ from services.support.email.writing.compose_email import AttachedFile, HeaderInj
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale
 from services.support.email.writing.write_email import write_email
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails

@@ -12,7 +12,7 @@ from services.support.email.sending.outbox import UNDELIVERED, get_email, queue_
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock

@@ -11,7 +11,7 @@ from sqlalchemy import Connection, select
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import staff, tickets

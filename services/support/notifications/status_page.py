@@ -17,7 +17,7 @@ from services.support.email.writing.compose_email import Email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale, format_instant
 from services.support.email.writing.write_email import AUTOMATIC_HEADERS, write_email
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock

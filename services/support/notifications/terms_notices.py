@@ -14,10 +14,10 @@ import msgspec
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, select
 
-from services.support.notifications.pending_notifications import PENDING, ObsoleteNotification
+from services.support.notifications.pending_notifications import ObsoleteNotification
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import plan_on, read_plans
-from services.support.tables import notifications, subscriptions, terms
+from services.support.tables import PENDING, notifications, subscriptions, terms
 from shared.database import WriteWatch, read_transaction
 from shared.events import TermsNoticeDue
 from shared.terms.model import BUILT_IN, Terms

@@ -16,19 +16,14 @@ from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import HeaderInjection
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
-from services.support.installation.profile.overrides import apply_profile
-from services.support.notifications.pending_notifications import (
-    PENDING,
-    ObsoleteNotification,
-    make_id,
-    set_state,
-)
+from services.support.installation.profile.store import apply_profile
+from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import TermsUnknown, find_notice
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms, local_zone
 from services.support.subscriptions.plans import read_terms
-from services.support.tables import notifications, quotas, subscriptions, tickets
+from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
 from services.support.tickets.apply_events import is_about_resolution
 from shared import events
 from shared.calendar import add_months, local_date, term_of

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from sqlalchemy import Engine, select
 
+from services.support.subscriptions.store import apply_subscription_event
 from services.support.tables import subscriptions
-from services.support.tickets.apply_events import apply_subscription_event
 from shared.database import read_transaction, write_transaction
 from shared.events import SubscriptionCancelled, SubscriptionStarted
 from shared.kafka.earlier_events import read_earlier_events

@@ -6,14 +6,15 @@ The email waits for the deadline that the SLA service works out, unless the term
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any
 
 from sqlalchemy import Connection, Row, func, select, update
 
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
 from services.support.email.writing.translations import format_instant, severity_keywords, severity_names
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
+from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import outgoing_emails, tickets
@@ -24,10 +25,6 @@ from services.support.tickets.ticket_emails import queue_ticket_email
 from shared.clock import Clock
 from shared.contracts.support.contacts import Recipient
 from shared.time import HOUR
-
-AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]
-"""What became of it: in the outbox; not wanted any more; the sender got enough of them; nobody to write
-to."""
 
 _PURPOSES = ("acknowledgement", "uncovered")
 _HEADERS = (("Auto-Submitted", "auto-replied"), ("X-Auto-Response-Suppress", "All"))

@@ -12,7 +12,6 @@ from sqlalchemy import Connection, Row, select, update
 
 from services.support.contacts.contacts import list_contacts
 from services.support.email.reading.severity import SEVERITIES
-from services.support.help_desks.registry import is_from_help_desk
 from services.support.settings import SupportSettings
 from services.support.subscriptions.plans import closing_time_matters
 from services.support.tables import (
@@ -33,6 +32,7 @@ from services.support.tickets.ticket_commands import list_work, next_entry
 from services.support.tickets.ticket_events import (
     NewTicket,
     get_ticket,
+    is_from_help_desk,
     lock_ticket,
     open_ticket,
     opening_email,

@@ -9,7 +9,7 @@ from sqlalchemy import Connection, select
 
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_reply
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.full_text import index_ticket

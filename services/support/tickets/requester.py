@@ -10,7 +10,7 @@ from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
 from services.support.contacts.contacts import get_contact
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import subscriptions

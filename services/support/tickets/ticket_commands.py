@@ -7,8 +7,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
 
-from services.support.notifications.handover import awaits_assignee
-from services.support.tables import tickets, work_entries
+from services.support.tables import outgoing_emails, staff, tickets, work_entries
 from services.support.tickets.ticket_events import (
     event_with_key,
     lock_ticket,
@@ -47,6 +46,26 @@ def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clo
     assigned = {"assignee": assignee, "assigned_at": clock(), "assigned_by": current_author()}
     connection.execute(update(tickets).where(tickets.c.ticket == ticket).values(**assigned))
     return True
+
+
+def awaits_assignee(connection: Connection, ticket: Row[Any], author: str | None, sender: str = "") -> bool:
+    """Whether a ticket that was handed over still needs its assignee after a reply such as "Max will look
+    into it". The reply has an `author` or an email's `sender`; `ticket` is the row from before it."""
+    if ticket.waiting_for_customer or ticket.assignee in (None, ticket.assigned_by):
+        return False
+    is_other_sender = sender and find_person(connection, ticket.assignee)[1] not in (None, sender)
+    if author in (None, ticket.assignee) and not is_other_sender:
+        return False
+    c = outgoing_emails.c
+    theirs = select(c.id).filter_by(ticket=ticket.ticket, purpose="reply", author=ticket.assignee)
+    return connection.scalar(theirs.where(c.created_at > ticket.assigned_at)) is None
+
+
+def find_person(connection: Connection, person: str | None) -> tuple[str | None, str | None]:
+    """The name and address of a member of staff. Somebody who was removed has no address."""
+    if (row := connection.execute(select(staff).filter_by(person=person)).first()) is None:
+        return person, None
+    return row.name, row.email.lower() if row.email and row.roles != [] else None
 
 
 def log_work(

@@ -154,6 +154,11 @@ def email_origin(number: int) -> str:
     return f"{_EMAIL_ORIGIN}{number}"
 
 
+def is_from_help_desk(origin: str) -> bool:
+    """Whether a ticket with this `origin`, such as "zammad/4711", is answered in a help desk."""
+    return "/" in origin and not origin.startswith(_EMAIL_ORIGIN)
+
+
 def opening_email(connection: Connection, ticket: Row[Any]) -> Row[Any] | None:
     """The email (a row of `messages`) that opened the ticket; None if it was opened another way."""
     if not ticket.origin.startswith(_EMAIL_ORIGIN):

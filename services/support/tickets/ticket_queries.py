@@ -6,9 +6,9 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from services.support.email.reading.received_emails import with_files
 from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
-from services.support.inbox.message_queries import with_files
 from services.support.settings import SupportSettings
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events, work_entries

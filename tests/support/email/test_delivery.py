@@ -13,8 +13,8 @@ from contextlib import asynccontextmanager
 import pytest
 from sqlalchemy import Engine, select
 
-from services.support.email.sending.delivery import DeliveryOptions, deliver_emails
-from services.support.email.sending.smtp_session import SmtpRelay
+from services.support.email.sending.delivery import deliver_emails
+from services.support.mail_servers.options import DeliveryOptions, SmtpRelay
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.mail.relay import Relay

@@ -12,10 +12,9 @@ import pytest
 from msgspec.structs import replace
 
 from cli.local.ports import free_port
-from services.support.email.sending.delivery import DeliveryOptions
-from services.support.email.sending.sending_limits import SendingLimits
 from services.support.email.sending.smtp_client import Accepted, Deferred, SmtpConnection
 from services.support.inbox.diagnose_mail import diagnose
+from services.support.mail_servers.options import DeliveryOptions, SendingLimits
 from services.support.settings import SupportSettings
 from shared.settings import SettingsInvalid
 from tests.mail.imap_proxy import imap_proxy

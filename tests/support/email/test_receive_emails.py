@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from services.support.email.imap.imap_folder import Mailbox
 from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
+from services.support.mail_servers.options import Mailbox
 from tests.mail.imap_proxy import imap_proxy
 from tests.mail.servers import MailServer
 from tests.support.helper import ANNA

@@ -10,9 +10,10 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from services.support.email.sending.outbox import queue_email, record_result, select_due_emails
-from services.support.email.sending.sending_limits import NO_LIMITS, SendingLimits, compute_budget
+from services.support.email.sending.sending_limits import compute_budget
 from services.support.email.sending.smtp_client import Accepted
 from services.support.gauges import update_gauges
+from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.metrics import REGISTRY
 from services.support.settings import SupportSettings
 from shared.database import write_transaction

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
-from services.support.email.sending.smtp_session import SmtpRelay
 from services.support.email.writing.compose_email import compose_email
+from services.support.mail_servers.options import SmtpRelay
 from tests.mail.relay import Relay
 from tests.support.helper import ANNA, OUR_ADDRESS
 from tests.support.outgoing_emails import make_certificate, outgoing_email

@@ -15,12 +15,11 @@ from sqlalchemy import delete, select
 from services.support.email.imap.imap_folder import ImapFolder
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.backlog.choose_emails import choose_emails, mailbox_name
-from services.support.inbox.backlog.tables import mailbox_backlog, mailbox_connections
 from services.support.inbox.diagnose_mail import diagnose
 from services.support.inbox.ingest_email import ingest_email
-from services.support.mail_servers.refresh_tokens import refresh_tokens
 from services.support.migrations.versions import v20261227_mailbox_backlog
 from services.support.notifications.pending_notifications import ensure_notifications_start
+from services.support.tables import mailbox_backlog, mailbox_connections, refresh_tokens
 from shared.database import wall_clock, write_transaction
 from shared.time import DAY, format_instant
 from tests.mail.imap_proxy import imap_proxy

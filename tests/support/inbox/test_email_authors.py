@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from services.support.contacts.contacts import put_contact, remove_contact
-from services.support.installation.sign_in.links import find_due_contact
+from services.support.contacts.portal_access import find_due_contact
 from services.support.tables import messages, outgoing_emails, tickets
 from services.support.tickets.customer_thread import list_shared_emails
 from services.support.tickets.people.erase_contact import erase_contact

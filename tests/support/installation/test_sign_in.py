@@ -7,11 +7,13 @@ import pytest
 from sqlalchemy import delete, select, update
 
 from services.support.contacts.contacts import put_contact, remove_contact
+from services.support.contacts.portal_access import check_session, start_session
 from services.support.email.reading.parse_email import parse_email
-from services.support.email.sending.link_secrets import LINK_SECRET, digest_of
+from services.support.email.sending.link_secrets import LINK_SECRET
 from services.support.email.sending.outbox import select_due_emails
 from services.support.installation.sign_in import links
-from services.support.installation.sign_in.sessions import check_session, end_session, start_session
+from services.support.installation.sign_in.links import digest_of
+from services.support.installation.sign_in.sessions import end_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.contracts.support.contacts import Contact

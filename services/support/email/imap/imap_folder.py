@@ -10,19 +10,17 @@ import socket
 import ssl
 from collections.abc import Iterator
 from datetime import UTC, datetime
-from typing import Any, Literal
+from typing import Any
 
 from imapclient import IMAPClient, SocketTimeout
 from imapclient.exceptions import IMAPClientAbortError, IMAPClientError, LoginError
 from msgspec import Struct
 
 from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
+from services.support.mail_servers.options import Mailbox
 from shared.clock import wall_clock
 from shared.time import DAY, Instant, plausible_instant
-from shared.web.oauth import AccessToken, AccessTokens
-
-Tls = Literal["auto", "implicit", "starttls", "none"]
-"""`auto` goes by the port and by what the server offers, and sends no secret to another machine in clear."""
+from shared.web.oauth import AccessToken
 
 _CONNECT_S = 5.0
 _UIDS_AT_ONCE = 50_000
@@ -32,33 +30,6 @@ _PLAIN_PORT = 143
 _MOST_DAMAGED = 8
 """Where so many emails in a row, or all of the folder's, cannot be listed, the server is at fault."""
 _SESSION_TROUBLE = re.compile(r"throttled|AccessTokenExpired|not connected|\[OVERQUOTA\]", re.IGNORECASE)
-
-
-class Mailbox(Struct, frozen=True):
-    """Our mailbox, and how to read it.
-
-    Certificates are verified, against `ca_file` if there is one. Of an email above `max_bytes` only the first
-    `cut_bytes` are fetched. With `tokens` we log in by XOAUTH2 instead of with `password`.
-    """
-
-    host: str
-    port: int
-    user: str
-    password: str
-    folder: str = "INBOX"
-    tls: Tls = "implicit"
-    ca_file: str | None = None
-    poll_s: float = 5.0
-    """How often to look for new emails."""
-    timeout_s: float = 60.0
-    retry_s: float = 60.0
-    """The longest pause before the next attempt to connect."""
-    max_bytes: int = 120_000_000
-    cut_bytes: int = 1_048_576
-    tokens: AccessTokens | None = None
-
-    def __repr__(self) -> str:  # no password in any traceback
-        return f"Mailbox({self.host}:{self.port}, {self.folder}, tls={self.tls})"
 
 
 class FolderEntry(Struct, frozen=True):

@@ -20,10 +20,10 @@ from services.support.email.imap.imap_folder import (
     FolderEntry,
     FolderUnavailable,
     ImapFolder,
-    Mailbox,
     is_session_trouble,
 )
 from services.support.mail_servers.mail_login import NotEncrypted, advise_login, hide_secrets
+from services.support.mail_servers.options import Mailbox
 from shared.runtime.failpoints import failpoint
 from shared.time import Instant
 from shared.user_input.encoded_words import sanitize_header

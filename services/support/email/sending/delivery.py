@@ -12,15 +12,13 @@ import re
 from collections.abc import Callable
 
 import structlog
-from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, update
 
 from services.support.email.reading.threads import link_message
 from services.support.email.sending.outbox import DueEmail, record_result, select_due_emails
-from services.support.email.sending.sending_limits import NO_LIMITS, SendingLimits
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
-from services.support.email.sending.smtp_session import SmtpRelay
+from services.support.mail_servers.options import DeliveryOptions, SmtpRelay
 from services.support.mail_servers.refresh_tokens import keep_refresh_token
 from services.support.tables import outgoing_emails
 from shared.database import SENDING, Clock
@@ -42,20 +40,6 @@ SentEmail = tuple[DueEmail, SmtpResult]
 """An email as it was sent, and what the relay answered."""
 Sending = dict[asyncio.Task[SentEmail], tuple[str, SmtpConnection]]
 """The ids of the emails that are on their way to the relay, and the connections that they use."""
-
-
-class DeliveryOptions(Struct, frozen=True):
-    """How emails go out.
-
-    `return_address` is where bounces come. If `own_return_address` is given, each email has one of its own
-    instead: the `*` in it stands for the part that differs.
-    """
-
-    return_address: str
-    own_return_address: str = ""
-    poll_s: float = 1.0
-    connections: int = 4
-    limits: SendingLimits = NO_LIMITS
 
 
 async def deliver_emails(

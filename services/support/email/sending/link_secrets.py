@@ -1,10 +1,9 @@
-"""The secrets of links and sessions. Only their digests are stored."""
+"""The secrets in sign-in links, which the outbox must neither show nor keep."""
 
 from __future__ import annotations
 
 import re
 import secrets
-from hashlib import sha256
 
 PURPOSE = "sign-in"
 """The purpose of the emails with a link. Their text is shown to nobody, and kept only until it is sent."""
@@ -14,11 +13,6 @@ LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
 
 def new_link_secret() -> str:
     return f"signin{secrets.token_hex(20)}"
-
-
-def digest_of(text: str) -> str:
-    """The SHA-256 of a secret or an address."""
-    return sha256(text.encode()).hexdigest()
 
 
 def hide_link_secrets(text: str) -> str:

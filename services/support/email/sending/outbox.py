@@ -23,17 +23,11 @@ from services.support.email.sending.packed_emails import (
     unpack_dependants,
     unpack_emails,
 )
-from services.support.email.sending.sending_limits import (
-    BULK,
-    BULK_ORDER,
-    NO_LIMITS,
-    SendingLimits,
-    fit_into_budget,
-)
+from services.support.email.sending.sending_limits import BULK, BULK_ORDER, fit_into_budget
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpResult
-from services.support.email.writing.brand_email import brand_email
+from services.support.email.writing.brand_email import brand_email, read_brand
 from services.support.email.writing.compose_email import Email, compose_email
-from services.support.installation.profile.store import read_brand
+from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.tables import ERASED, outgoing_emails
 from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from shared.database import Clock, insert_missing

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from msgspec import Struct
 from sqlalchemy import Connection, func, select
 
+from services.support.mail_servers.options import SendingLimits
 from services.support.tables import outgoing_emails
 from shared.time import DAY, MINUTE
 
@@ -27,16 +27,6 @@ _c = outgoing_emails.c
 
 _BULK_PERCENT = 75
 _CONFIRMATION_PERCENT = 5
-
-
-class SendingLimits(Struct, frozen=True):
-    """How many emails the relay takes in any 24 hours and in any minute; 0: there is no limit."""
-
-    per_day: int = 0
-    per_minute: int = 0
-
-
-NO_LIMITS = SendingLimits()
 
 
 def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:

@@ -9,8 +9,9 @@ import re
 import aiosmtplib
 from msgspec import Struct
 
-from services.support.email.sending.smtp_session import SmtpRelay, open_session
+from services.support.email.sending.smtp_session import open_session
 from services.support.mail_servers.mail_login import NotEncrypted, advise_login, hide_secrets
+from services.support.mail_servers.options import SmtpRelay
 from shared.runtime.failpoints import failpoint
 from shared.user_input.encoded_words import sanitize_header
 from shared.web.oauth import AccessToken, TokenError

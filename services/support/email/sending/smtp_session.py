@@ -13,38 +13,13 @@ import ssl
 from base64 import b64encode
 
 import aiosmtplib
-from msgspec import Struct
 
-from services.support.email.imap.imap_folder import Tls
 from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
-from shared.web.oauth import AccessToken, AccessTokens
+from services.support.mail_servers.options import SmtpRelay
+from shared.web.oauth import AccessToken
 
 _TLS_PORT = 465
 _CONTINUE, _LOGGED_IN = 334, 235
-
-
-class SmtpRelay(Struct, frozen=True):
-    """Our mail relay, and how to connect to it.
-
-    Certificates are verified, against `ca_file` if there is one. `local_name` is how we introduce ourselves;
-    empty means this host's name. `timeout_s` is for one answer, `accept_timeout_s` for the one after the
-    email's text: a relay that scans emails may take minutes. With `tokens` we log in by XOAUTH2 instead
-    of with `password`. The top of this file says what `tls` does where it is `auto`.
-    """
-
-    host: str
-    port: int
-    user: str = ""
-    password: str = ""
-    tls: Tls = "auto"
-    local_name: str = ""
-    timeout_s: float = 30.0
-    accept_timeout_s: float = 600.0
-    ca_file: str | None = None
-    tokens: AccessTokens | None = None
-
-    def __repr__(self) -> str:  # no password in any traceback
-        return f"SmtpRelay({self.host}:{self.port}, tls={self.tls})"
 
 
 async def open_session(relay: SmtpRelay) -> tuple[aiosmtplib.SMTP, AccessToken | None]:

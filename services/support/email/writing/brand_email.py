@@ -6,13 +6,24 @@ from base64 import b64decode
 from html import escape
 
 from msgspec.structs import replace
+from sqlalchemy import Connection, select
 
 from services.support.email.writing.compose_email import Email, logo_id
+from services.support.tables import profile
 from shared.contracts.support.profile import Brand
+from shared.locales.locale import format_for_country
 from shared.profile.colours import readable_shade
 
 _TOP = '<div style="max-width:600px">'
 """Where the content of `email.html` begins."""
+
+
+def read_brand(connection: Connection) -> Brand:
+    """The brand, whose country also sets the format of numbers in emails."""
+    rows = connection.execute(select(profile).where(profile.c.field.in_(Brand.__match_args__)))
+    brand = Brand(**{row.field: row.value for row in rows})
+    format_for_country(brand.country)
+    return brand
 
 
 def brand_email(email: Email, brand: Brand) -> Email:

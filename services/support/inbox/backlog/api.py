@@ -8,9 +8,9 @@ from fastapi import APIRouter
 from sqlalchemy import Engine, func, select, update
 
 from services.support.inbox.backlog.choose_emails import mailbox_name
-from services.support.inbox.backlog.tables import WAITING, mailbox_backlog
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
+from services.support.tables import WAITING, mailbox_backlog
 from shared.calendar import day_start, local_date
 from shared.contracts.support.inbox import ImportedEmails, SkippedEmails
 from shared.contracts.support.requests.inbox import ImportEmails

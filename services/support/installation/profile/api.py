@@ -8,7 +8,8 @@ from hashlib import sha256
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
-from services.support.installation.profile.store import read_brand, read_profile, update_profile
+from services.support.email.writing.brand_email import read_brand
+from services.support.installation.profile.store import read_profile, update_profile
 from services.support.subscriptions.accepted_terms import fixed_zone
 from shared.contracts.support.profile import Brand, Profile
 from shared.contracts.support.requests.profile import ProfileChange

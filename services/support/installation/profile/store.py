@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from sqlalchemy import Column, Connection, String, Table, Text, select
+from sqlalchemy import Connection, select
 
-from services.support.tables import metadata
-from shared.contracts.support.profile import Brand, Profile
+from services.support.email.writing.brand_email import read_brand
+from services.support.settings import SupportSettings
+from services.support.tables import profile
+from shared.contracts.support.profile import Profile
 from shared.database import upsert
-from shared.locales.locale import format_for_country
-
-profile = Table(
-    "profile", metadata, Column("field", String(20), primary_key=True), Column("value", Text, nullable=False)
-)
 
 
 def read_profile(connection: Connection) -> Profile:
@@ -26,9 +23,15 @@ def update_profile(connection: Connection, changes: Mapping[str, str]) -> None:
         upsert(connection, profile, {"field": field, "value": value})
 
 
-def read_brand(connection: Connection) -> Brand:
-    """The brand, whose country also sets the format of numbers in emails."""
-    rows = connection.execute(select(profile).where(profile.c.field.in_(Brand.__match_args__)))
-    brand = Brand(**{row.field: row.value for row in rows})
-    format_for_country(brand.country)
-    return brand
+def apply_profile(connection: Connection, settings: SupportSettings) -> SupportSettings:
+    """The settings with the profile's names and language in place of the variables'."""
+    brand = read_brand(connection)
+    is_unnamed = "sender_name" not in settings.model_fields_set
+    values = {
+        "vendor": brand.company,
+        "sender_name": is_unnamed and brand.company and f"{brand.company} {settings.sender_name}",
+        "product": brand.name_product(settings.product, settings.vendor),
+        "default_language": brand.language,
+        "staff_language": brand.language,
+    }
+    return settings.model_copy(update={name: value for name, value in values.items() if value})

@@ -3,26 +3,17 @@
 from __future__ import annotations
 
 from fastapi import APIRouter, Response
-from sqlalchemy import BigInteger, Column, Engine, String, Table, select
+from sqlalchemy import Engine, select
 
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.tables import metadata
+from services.support.tables import skipped_steps
 from shared.contracts.support.setup import SetupResponse, SkippableStep
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
 from shared.user_input.email_address import domain_of
-from shared.web.author import author_column
-
-skipped_steps = Table(
-    "skipped_steps",
-    metadata,
-    Column("step", String(20), primary_key=True),
-    Column("skipped_at", BigInteger, nullable=False),
-    author_column(),
-)
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

@@ -11,9 +11,10 @@ from fastapi import APIRouter, BackgroundTasks, Response
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import SQLAlchemyError
 
+from services.support.contacts import portal_access
+from services.support.email.writing.brand_email import read_brand
 from services.support.installation.backups.review import are_links_paused
-from services.support.installation.profile.store import read_brand
-from services.support.installation.sign_in import links, sessions
+from services.support.installation.sign_in import sessions
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from shared.contracts.support.portal import NewSession, SignedInContact, Vendor
@@ -66,21 +67,21 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         send_afterwards(
             afterwards,
             engine,
-            lambda connection: links.find_due_contact(connection, address, clock()),
-            lambda connection: links.send_link(connection, settings, address, body.page, clock()),
+            lambda connection: portal_access.find_due_contact(connection, address, clock()),
+            lambda connection: portal_access.send_link(connection, settings, address, body.page, clock()),
         )
 
     @routes.post("/sessions", status_code=201)
     def start_session(body: Secret) -> NewSession:
         """Exchange the secret of a link for that of a session, once."""
         with write_transaction(engine) as connection:
-            return sessions.start_session(connection, body.secret, clock())
+            return portal_access.start_session(connection, body.secret, clock())
 
     @routes.post("/sessions/check")
     def check_session(body: Secret) -> SignedInContact:
         """Whose a session is; 404 once it has ended."""
         with read_transaction(engine) as connection:
-            return sessions.check_session(connection, body.secret, clock())
+            return portal_access.check_session(connection, body.secret, clock())
 
     @routes.post("/sessions/end", status_code=204, response_class=Response)
     def end_session(body: Secret) -> None:

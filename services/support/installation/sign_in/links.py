@@ -7,21 +7,20 @@ request is ignored only while an earlier link to that address is still good, and
 from __future__ import annotations
 
 import secrets
+from hashlib import sha256
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, insert, select, union, update
 
-from services.support.contacts.contacts import find_by_address
-from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, digest_of, new_link_secret
+from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, new_link_secret
 from services.support.email.sending.outbox import cancel_waiting, queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
 from services.support.installation.backups.review import are_links_paused
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, sign_in_links, staff_links
-from shared.contracts.support.contacts import Contact, Recipient
-from shared.database import lock_name
+from shared.contracts.support.contacts import Recipient
 from shared.time import DAY, HOUR, MINUTE
 
 LINK_MS = HOUR
@@ -35,15 +34,11 @@ _UNUSED_IN_ALL = 200
 _SEARCHED_BYTES = 2_000_000
 
 _TABLES = (sign_in_links, staff_links)
-_c = sign_in_links.c
 
 
-def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:
-    """The contact who has the address (in lower case), if a request gets a link at `now` (ms)."""
-    if (contact := find_by_address(connection, address)) is None:
-        return None
-    its_links = (_c.contact == contact.contact) & (_c.address_digest == digest_of(address))
-    return contact if is_link_due(connection, sign_in_links, its_links, now) else None
+def digest_of(text: str) -> str:
+    """The SHA-256 of a secret or an address."""
+    return sha256(text.encode()).hexdigest()
 
 
 def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[bool], now: int) -> bool:
@@ -60,16 +55,6 @@ def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[b
         return False
     in_all = connection.execute(select(func.count()).where(c.created_at > now - _GOOD_MS)).scalar_one()
     return in_all < _UNUSED_IN_ALL
-
-
-def send_link(connection: Connection, settings: SupportSettings, address: str, page: str, now: int) -> None:
-    """Queues an email with a link that leads to the portal's `page`, if one is due."""
-    lock_name(connection, "contacts")
-    if (contact := find_due_contact(connection, address, now)) is None:
-        return
-    to = Recipient(address, contact.name, contact.language, contact.contact)
-    row = {"contact": contact.contact, "address_digest": digest_of(address), "page": page}
-    email_link(connection, settings, sign_in_links, row, to, now)
 
 
 def email_link(

@@ -3,35 +3,18 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterable
 from typing import Any
 
 from sqlalchemy import Connection, Row, Table, delete, insert, select
 
-from services.support.contacts.contacts import get_contact
-from services.support.email.sending.link_secrets import digest_of
-from services.support.installation.backups.review import note_for_review
-from services.support.installation.sign_in.links import use_link
-from services.support.tables import portal_sessions
-from shared.contracts.support.portal import NewSession, SignedInContact
-from shared.database import lock_name
+from services.support.installation.sign_in.links import digest_of
+from services.support.tables import portal_sessions, sign_in_links
 from shared.errors import NotFound
 from shared.time import HOUR
 
 SESSION_MS = 12 * HOUR
-_ENDED = "this link or session is unknown or has ended; ask for a new link"
-
-
-def start_session(connection: Connection, link_secret: str, now: int) -> NewSession:
-    """Uses up a link. Raises NotFound where it is no good."""
-    lock_name(connection, "contacts")  # or the session could outlive a removal at this moment
-    if (link := use_link(connection, link_secret, now)) is None:
-        raise NotFound(_ENDED)
-    contact = _read_contact(connection, link).contact
-    note_for_review(connection, "contact.signed_in", now, contact=contact)
-    secret = store_session(
-        connection, portal_sessions, now, contact=contact, address_digest=link.address_digest
-    )
-    return NewSession(secret=secret, contact=contact, lasts_ms=SESSION_MS, page=link.page)
+ENDED = "this link or session is unknown or has ended; ask for a new link"
 
 
 def store_session(connection: Connection, table: Table, now: int, **owner: str) -> str:
@@ -42,16 +25,11 @@ def store_session(connection: Connection, table: Table, now: int, **owner: str) 
     return secret
 
 
-def check_session(connection: Connection, secret: str, now: int) -> SignedInContact:
-    """Whose the session is. Raises NotFound."""
-    return _read_contact(connection, get_session(connection, portal_sessions, secret, now))
-
-
 def get_session(connection: Connection, table: Table, secret: str, now: int) -> Row[Any]:
     """The row of a session. Raises NotFound once it has ended."""
     running = (table.c.digest == digest_of(secret)) & (table.c.created_at > now - SESSION_MS)
     if (session := connection.execute(select(table).where(running)).one_or_none()) is None:
-        raise NotFound(_ENDED)
+        raise NotFound(ENDED)
     return session
 
 
@@ -59,18 +37,11 @@ def end_session(connection: Connection, secret: str, table: Table = portal_sessi
     connection.execute(delete(table).where(table.c.digest == digest_of(secret)))
 
 
-def _read_contact(connection: Connection, row: Row[Any]) -> SignedInContact:
-    """The contact of a link or session, who must still be one and have its address. Raises NotFound.
-
-    `end_access` does not suffice: during an upgrade an older instance changes contacts without it."""
-    try:
-        contact = get_contact(connection, row.contact)
-    except NotFound:
-        raise NotFound(_ENDED) from None
-    address = next((one for one in contact.addresses if digest_of(one) == row.address_digest), None)
-    if address is None:
-        raise NotFound(_ENDED)
-    name = contact.name or address
-    return SignedInContact(
-        contact=contact.contact, account=contact.account, name=name, language=contact.language
-    )
+def end_access(connection: Connection, contact: str, kept_addresses: Iterable[str] = ()) -> None:
+    """Deletes the contact's links and sessions, except those of the `kept_addresses`, so that access does not
+    come back with the contact or the address. The caller holds the lock "contacts"."""
+    kept = [digest_of(address) for address in kept_addresses]
+    for table in (sign_in_links, portal_sessions):
+        connection.execute(
+            delete(table).where(table.c.contact == contact, table.c.address_digest.not_in(kept))
+        )

@@ -1,28 +1,64 @@
-"""The routes that give staff access and sign them in. They need support's token, not the portal's."""
+"""The routes that name our own staff, give them access and sign them in. They need support's token, not the
+portal's."""
 
 from __future__ import annotations
 
 import secrets
+from typing import Annotated
 
-from fastapi import APIRouter, BackgroundTasks, Response
-from sqlalchemy import Engine
+from fastapi import APIRouter, BackgroundTasks, Path, Response
+from sqlalchemy import Engine, delete
 
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
-from services.support.installation.profile.overrides import apply_profile
+from services.support.installation.profile.store import apply_profile
 from services.support.installation.sign_in import links, sessions
 from services.support.installation.sign_in.api import send_afterwards
 from services.support.installation.staff import staff_access
+from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
-from services.support.staff import StaffPath
-from services.support.tables import staff_links, staff_sessions
+from services.support.tables import staff, staff_links, staff_sessions
 from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.fields import StaffId
 from shared.contracts.support.requests import staff as bodies
 from shared.contracts.support.requests.portal import Secret
+from shared.contracts.support.requests.staff import StaffDetails
 from shared.contracts.support.staff import StaffLink, StaffMember, StaffSession
-from shared.database import Clock, read_transaction, write_transaction
+from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.errors import InvalidRequest
+
+StaffPath = Annotated[StaffId, Path()]
+
+
+def staff_routes(engine: Engine) -> APIRouter:
+    """The routes of the names by which pages say who did something. Events and columns hold staff ids."""
+    routes = APIRouter(prefix="/staff", tags=["people"])
+
+    @routes.get("")
+    def list_all() -> list[StaffMember]:
+        """Everybody whose name is known, by name."""
+        with read_transaction(engine) as connection:
+            return find_staff(connection)
+
+    @routes.put("/{person:path}")
+    def put(person: StaffPath, body: StaffDetails) -> StaffMember:
+        """Record who uses the console. This gives no access, and does not change people who were invited."""
+        with write_transaction(engine) as connection:
+            upsert(
+                connection, staff, {"person": person, **body.model_dump(exclude_unset=True)}, ~staff.c.invited
+            )
+            return find_staff(connection, person=person)[0]
+
+    @routes.delete("/{person:path}", status_code=204)
+    def erase(person: StaffPath) -> Response:
+        """Forget the name of somebody who has left. What they did keeps their id."""
+        with write_transaction(engine) as connection:
+            for table in (staff, staff_links, staff_sessions):
+                connection.execute(delete(table).filter_by(person=person))
+        return Response(status_code=204)
+
+    return routes
 
 
 def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

@@ -11,8 +11,8 @@ import secrets
 
 from sqlalchemy import Connection, delete, func, select, update
 
-from services.support.email.sending.link_secrets import digest_of
 from services.support.installation.sign_in import links, sessions
+from services.support.installation.sign_in.links import digest_of
 from services.support.settings import SupportSettings
 from services.support.tables import staff, staff_links, staff_sessions
 from shared.choices import Role

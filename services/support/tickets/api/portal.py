@@ -13,10 +13,10 @@ from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row, select
 
 from services.support.email.reading.attachments import download_attachment
+from services.support.email.reading.received_emails import get_message, read_raw_message, with_files
 from services.support.email.reading.threads import ticket_ids_in
 from services.support.email.sending.outbox import get_email, with_text
 from services.support.email.writing.translations import severity_keywords
-from services.support.inbox.message_queries import get_message, read_raw_message, with_files
 from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings

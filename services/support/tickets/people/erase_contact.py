@@ -20,10 +20,9 @@ import structlog
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
 
 from services.support.contacts.tagged_addresses import has_any_tag, read_owners
+from services.support.email.reading.received_emails import get_message, lock_inbox
 from services.support.email.sending.outbox import erase_recipient, erase_statements
-from services.support.inbox.message_queries import get_message
-from services.support.inbox.store import lock_inbox
-from services.support.installation.sign_in.end_access import end_access
+from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import (
     ERASED,
     addresses,

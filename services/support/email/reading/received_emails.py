@@ -1,0 +1,44 @@
+"""Reads the emails that came in from the database, and locks them."""
+
+from __future__ import annotations
+
+import zlib
+from typing import Any
+
+from sqlalchemy import Connection, Row, select
+
+from services.support.email.reading.attachments import list_attachments
+from services.support.tables import messages, raw_messages
+from shared.contracts.support.inbox import MessageWithFiles
+from shared.database import lock_name
+from shared.errors import NotFound
+
+
+def lock_inbox(connection: Connection) -> None:
+    """Handle emails one at a time. Take this lock before that of any ticket, or two transactions could wait
+    for each other."""
+    lock_name(connection, "support.inbox")
+
+
+def get_message(connection: Connection, message: int) -> Row[Any]:
+    """The row of an email. Raises NotFound."""
+    row = connection.execute(select(messages).where(messages.c.message == message)).one_or_none()
+    if row is None:
+        raise NotFound(f"no email {message}; `garant email list` lists them")
+    return row
+
+
+def with_files(connection: Connection, row: Row[Any]) -> MessageWithFiles:
+    """The email in a row of `messages`, with a list of its files."""
+    is_erased = row.text is None
+    raw = read_raw_message(connection, row.message) if row.attachment_count and not is_erased else b""
+    return MessageWithFiles.model_validate({**row._mapping, "attachments": list_attachments(raw)})
+
+
+def read_raw_message(connection: Connection, message: int) -> bytes:
+    """An email as it was received. Raises NotFound, also where it was erased."""
+    get_message(connection, message)
+    data = connection.execute(select(raw_messages.c.data).where(raw_messages.c.message == message)).scalar()
+    if data is None:
+        raise NotFound(f"email {message} was erased; there is nothing left of it")
+    return zlib.decompress(data)

@@ -1,0 +1,76 @@
+"""Stores which subscriptions run, and how much of each quota is used. A repeated event changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import groupby
+from typing import Any
+
+from msgspec import UNSET
+from sqlalchemy import Connection, select, update
+
+from services.support.tables import plan_changes, quotas, subscriptions
+from shared import events
+from shared.database import insert_missing, upsert, upsert_all
+
+QuotaEvent = (
+    events.QuotaOpened | events.QuotaChanged | events.QuotaUsed | events.QuotaWarned | events.QuotaRestored
+)
+
+
+def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
+    """Note whose subscription it is, when it runs, and on which plan."""
+    apply_subscription_events(connection, [event])
+
+
+def apply_subscription_events(connection: Connection, batch: Sequence[events.SubscriptionEvent]) -> None:
+    """`apply_subscription_event` for each in order, with one statement for starts that follow each other. A
+    change of a price, a deployment or targets is of no interest here."""
+    c = subscriptions.c
+    for _, group in groupby(batch, type):
+        started = []
+        for event in group:
+            whose: dict[str, Any] = {"subscription": event.subscription, "account": event.account}
+            if isinstance(event, events.SubscriptionStarted):
+                start = {"language": event.language[:10], "starts_on": event.starts_on, "plan": event.plan}
+                started.append(whose | start)
+            elif isinstance(event, events.SubscriptionCancelled):
+                cancelled = (c.subscription == event.subscription) & (c.account == event.account)
+                connection.execute(update(subscriptions).where(cancelled).values(ends_on=event.ends_on))
+            elif event.plan is not UNSET:
+                upsert(
+                    connection, plan_changes, whose | {"effective_on": event.effective_on, "plan": event.plan}
+                )
+        insert_missing(connection, subscriptions, started)
+
+
+def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:
+    """Note what is left of a subscription year's quota, and of which percentages the customer was warned."""
+    apply_quota_events(connection, [event])
+
+
+def apply_quota_events(connection: Connection, batch: Sequence[QuotaEvent]) -> None:
+    """`apply_quota_event` for each in order, with two statements for all."""
+    c = quotas.c
+    years = select(c.subscription, c.year_starts_on, c.warned)
+    stored = connection.execute(years.where(c.subscription.in_({one.subscription for one in batch})))
+    percents = {(id, year): {int(one) for one in text.split(",") if one} for id, year, text in stored}
+    rows = []
+    for event in batch:
+        warned = percents.setdefault((event.subscription, event.year_starts_on), set())
+        match event:
+            case events.QuotaRestored():
+                warned.discard(event.percent)
+            case events.QuotaWarned():
+                warned.add(event.percent)
+        rows.append(
+            {
+                "subscription": event.subscription,
+                "year_starts_on": event.year_starts_on,
+                "account": event.account,
+                "quota_minutes": event.quota_minutes,
+                "used_minutes": event.used_minutes,
+                "warned": ",".join(str(percent) for percent in sorted(warned)),
+            }
+        )
+    upsert_all(connection, quotas, rows)
