@@ -44,7 +44,8 @@ def call_in_baseline(function: Callable[..., Any], *arguments: object) -> Any:
     """Calls a function of the benchmarks in a new process, and returns None without the baseline.
 
     The function's module is today's; all that it imports, and every Python process that it starts, is the
-    baseline's. Arguments and result travel as JSON.
+    baseline's. So that module uses the baseline's import paths, which the table of old paths keeps working
+    here. Arguments and result travel as JSON.
     """
     with tempfile.TemporaryDirectory(prefix="garant-baseline-") as name:
         folder = Path(name)

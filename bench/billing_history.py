@@ -17,6 +17,20 @@ from typing import Any
 
 from sqlalchemy import Engine, Table, delete, select, text, update
 
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.events import (
+    CreditAdjusted,
+    CreditGranted,
+    JournalPosition,
+    MonthClosed,
+    SubscriptionCancelled,
+    SubscriptionChanged,
+    SubscriptionStarted,
+)
+from garant.events.codec import encode
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import book_credit
 from services.billing.customers.seller.store import store_seller
@@ -38,21 +52,7 @@ from services.billing.tables import (
 )
 from services.billing.transfers.jobs import plan_transfers
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
-from shared.events import (
-    CreditAdjusted,
-    CreditGranted,
-    JournalPosition,
-    MonthClosed,
-    SubscriptionCancelled,
-    SubscriptionChanged,
-    SubscriptionStarted,
-)
-from shared.events.codec import encode
-from shared.money import Amount
-from shared.time import Instant
 
 ORIGINALS = 100
 """How many subscriptions billing writes itself."""

@@ -38,6 +38,7 @@ from bench.billing_history import ORIGINALS, copy_originals, write_originals
 from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
+from garant.time import DAY
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.settings import BillingSettings
@@ -56,7 +57,6 @@ from shared.calendar import local_date
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY
 from tests.broker import running_broker
 from tests.postgres_server import PostgresServer
 

@@ -16,15 +16,15 @@ import msgspec
 from msgspec.structs import replace
 
 from bench.row import Row
+from garant import events
+from garant.events.count_batches import batch_counts
+from garant.money import Amount
+from garant.terms import Tier, Tiers
+from garant.time import DAY, MINUTE, Instant, parse_instant
 from services.sla.audit.present_history import apply_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared import events
-from shared.events.count_batches import batch_counts
-from shared.money import Amount
-from shared.terms.model import Tier, Tiers
 from shared.terms.versions import TermsVersions
-from shared.time import DAY, MINUTE, Instant, parse_instant
 
 _FIRST_DAY, _START = date(2026, 7, 1), parse_instant("2026-06-30T22:00:00.000Z")
 _STEP, _MONTH = 5 * MINUTE, 8_928

@@ -19,13 +19,13 @@ from rich.console import Console
 from bench.row import Row
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
+from garant.events import CheckOutcome
+from garant.time import MINUTE, Instant, parse_instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.results.publisher import Publisher, encode_record
 from services.probe.results.spool import Spool
-from shared.events import CheckOutcome
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import MINUTE, Instant, parse_instant
 from shared.topics import PROBE_RESULTS
 
 CHECKS = ("https:/", "icmp", "tcp:443")

@@ -18,6 +18,7 @@ from statistics import median
 from typing import Any
 from unittest.mock import patch
 
+from shared.time import SECOND
 from sqlalchemy import Engine, select
 
 from bench import tickets
@@ -41,7 +42,6 @@ from shared.calendar import add_months, local_date, month_of
 from shared.clock import wall_clock
 from shared.database import read_transaction
 from shared.runtime import logs
-from shared.time import SECOND
 from tests.billing.helper import billing_database
 from tests.console import console, portal
 from tests.databases import SetClock

@@ -20,20 +20,20 @@ from bench.throughput import alone
 from bench.workload import GARANT, target_name
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
+from garant.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
+from garant.events.codec import encode, encode_entry, encode_state
+from garant.money import Amount
+from garant.terms import BUILT_IN
+from garant.time import DAY, Instant
 from services.sla.projections.engine.history import STATE_VERSION, History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
 from shared.calendar import local_date
-from shared.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
-from shared.events.codec import encode, encode_entry, encode_state
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.publish import send_record, service_broker
 from shared.kafka.topic_admin import ensure_topics
-from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, Instant
 from shared.topics import JOURNAL, SLA_STATE
 
 _READY_S, _SETTLE_S, _REST_S = 600, 15, 30

@@ -21,6 +21,9 @@ from structlog.testing import capture_logs
 from bench.baseline import NO_BASELINE
 from bench.figures_services import Services
 from bench.row import Row
+from garant.events import SubscriptionChanged, SubscriptionStarted
+from garant.events.codec import encode
+from garant.time import MINUTE, SECOND
 from services.billing.credits.ledger import book_credit
 from services.billing.invoices.issue import issue_through
 from services.billing.settings import BillingSettings
@@ -32,10 +35,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared.calendar import local_date
 from shared.database import open_engine
-from shared.events import SubscriptionChanged, SubscriptionStarted
-from shared.events.codec import encode
 from shared.runtime import logs
-from shared.time import MINUTE, SECOND
 from tests.billing.helper import credit
 from tests.commands.helper import TOKEN, serve_api
 from tests.console import console

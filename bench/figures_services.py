@@ -22,6 +22,10 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 
 from bench.billing_history import ORIGINALS, copy_originals, write_originals
+from garant import events
+from garant.client import STATUS, SUPPORT
+from garant.events.codec import decode_event, encode, encode_entry
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.billing.api import build_api as build_billing
 from services.billing.settings import BillingSettings
 from services.billing.statements.api import statement_routes
@@ -45,15 +49,11 @@ from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
 from services.status.terms.api import terms_routes
-from shared import events
-from shared.contracts.client import STATUS, SUPPORT
-from shared.contracts.support.client import SupportClient
 from shared.database import read_transaction, write_transaction
-from shared.events.codec import decode_event, encode, encode_entry
 from shared.settings import KafkaSettings
-from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from shared.web.api import add_health, add_portal_routes, new_api
+from shared.web.support_client import SupportClient
 from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock, migrated_database
 from tests.status.projected_page import SILENT_AFTER, page_config

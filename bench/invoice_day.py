@@ -41,18 +41,18 @@ from sqlalchemy import Engine, func, select
 from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
+from garant.events.codec import encode
+from garant.time import HOUR
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.imports.store import import_rows
 from services.billing.tables import BILLING_DATABASE, MAX_IN_QUERY, invoice_lines
 from shared.calendar import add_months, local_date, month_of
-from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
-from shared.events.codec import encode
 from shared.kafka.topic_admin import ensure_topics
+from shared.requests.billing.imports import ImportRow
 from shared.settings import KafkaSettings
-from shared.time import HOUR
 from tests.billing.helper import credit, month_closed
 from tests.billing.invoice_kinds import SELLER
 from tests.broker import running_broker

@@ -25,13 +25,13 @@ from bench.row import Row
 from bench.workload import GARANT, LOCATIONS, record
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
+from garant.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared, TargetStateChanged
+from garant.events.codec import decode_credit, decode_event
+from garant.money import Amount
+from garant.time import HOUR, MINUTE, Instant
 from shared.calendar import local_date
-from shared.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared, TargetStateChanged
-from shared.events.codec import decode_credit, decode_event
 from shared.kafka.topic_admin import ensure_topics
-from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, Instant
 from shared.topics import CREDITS, PROBE_RESULTS, UPTIME_CHANGES
 
 CHECK = "tcp:443"

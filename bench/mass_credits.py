@@ -44,6 +44,18 @@ from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
+from garant.events import (
+    Event,
+    ResponseMissed,
+    State,
+    TargetsObserved,
+    TargetStateChanged,
+    TermsPublished,
+    TicketOpened,
+)
+from garant.events.codec import decode_credit, decode_emitted_event
+from garant.terms import BUILT_IN, WEEKDAYS, Week
+from garant.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from services.billing.imports.store import import_rows
 from services.billing.tables import (
     BILLING_DATABASE,
@@ -56,26 +68,14 @@ from services.billing.tables import (
 from services.sla.runtime.journal_entries import encode_record, read_entry
 from services.sla.runtime.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of
-from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import read_transaction, wall_clock, write_transaction
-from shared.events import (
-    Event,
-    ResponseMissed,
-    State,
-    TargetsObserved,
-    TargetStateChanged,
-    TermsPublished,
-    TicketOpened,
-)
-from shared.events.codec import decode_credit, decode_emitted_event
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.kafka.publish import service_broker
 from shared.kafka.topic_admin import ensure_topics
+from shared.requests.billing.imports import ImportRow
 from shared.runtime import logs
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN, WEEKDAYS, Week
-from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, DEADLINES, JOURNAL
 from tests.broker import running_broker
 from tests.databases import migrated_database

@@ -17,6 +17,11 @@ import services.sla.app  # noqa: F401 - measured with all modules imported
 from bench.row import Row
 from bench.throughput import RECORD_SIZES, alone
 from bench.workload import INTERVAL, fleet, target_name
+from garant.events import SubscriptionStarted, TargetDeclared, TargetObserved, TargetStateChanged
+from garant.events.codec import decode_probe_event, encode, encode_entry, encode_state, state_decoder
+from garant.money import Amount
+from garant.terms import BUILT_IN
+from garant.time import HOUR, Instant, parse_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.subscriptions import share_strings
@@ -25,11 +30,6 @@ from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.partition_ownership import release_memory
 from services.sla.runtime.uptime_worker import UptimePartition
 from shared.calendar import local_date
-from shared.events import SubscriptionStarted, TargetDeclared, TargetObserved, TargetStateChanged
-from shared.events.codec import decode_probe_event, encode, encode_entry, encode_state, state_decoder
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, Instant, parse_instant
 
 PARTITIONS = 3
 SLOTS = 3

@@ -26,13 +26,13 @@ from bench.row import Row
 from bench.throughput import alone
 from bench.workload import GARANT, INTERVAL
 from cli.local.ports import HOST, free_port
+from garant.events import ClockAdvanced
+from garant.events.codec import encode, encode_entry, encode_state
 from services.sla.projections.engine import history
 from services.sla.projections.states import state_codec
 from services.sla.projections.states.state_codec import encode_states
 from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
-from shared.events import ClockAdvanced
-from shared.events.codec import encode, encode_entry, encode_state
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.publish import send_record, service_broker
 from shared.kafka.topic_admin import ensure_topics

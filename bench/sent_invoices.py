@@ -24,6 +24,16 @@ from typing import Any
 
 from msgspec import structs
 from PIL import Image, ImageDraw, ImageFont
+from services.support.email.outbox import get_email, record_result, select_due_emails
+from services.support.email.smtp_client import Accepted
+from services.support.profile.logo import encode_logo
+from services.support.profile.store import update_profile
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
+from shared.contracts.support.profile import Brand
+from shared.contracts.support.requests.invoice_email import InvoiceEmail
+from shared.money import Amount, format_amount
+from shared.time import HOUR
 from sqlalchemy import Engine
 
 from bench.baseline import NO_BASELINE, call_in_baseline
@@ -33,20 +43,10 @@ from services.billing.customers.parties import rates_for
 from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, write_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import draft_invoice
-from services.support.email.sending.outbox import get_email, record_result, select_due_emails
-from services.support.email.sending.smtp_client import Accepted
-from services.support.installation.profile.logo import encode_logo
-from services.support.installation.profile.store import update_profile
 from services.support.notifications.invoice_emails import queue_invoice_email
 from services.support.settings import SupportSettings
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
-from shared.contracts.support.profile import Brand
-from shared.contracts.support.requests.invoice_email import InvoiceEmail
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.locales.locale import Language
-from shared.money import Amount, format_amount
-from shared.time import HOUR
 from tests.support.helper import support_database
 
 GOAL_BYTES = 7_300
@@ -205,8 +205,8 @@ def _send(engine: Engine, emails: Sequence[InvoiceEmail]) -> int:
             for due in select_due_emails(connection, wall_clock(), _AT_ONCE, ()):
                 sent[due.id] = sha256(due.data).digest()
                 record_result(connection, due, Accepted("2.0.0 Ok: queued as 4XyZ1k2Lm3z9sQ7"), wall_clock())
-        if find_spec("services.support.email.sending.packed_emails"):  # the baseline has none
-            from services.support.email.sending.packed_emails import pack_next_email
+        if find_spec("services.support.email.packed_emails"):  # the baseline has none
+            from services.support.email.packed_emails import pack_next_email
 
             while pack_next_email(engine):
                 pass

@@ -20,10 +20,10 @@ import msgspec
 from bench.baseline import BASELINE, NO_BASELINE, ROOT, unpack_commit
 from bench.replay_cost import compile_source, measure_cost, replay_together
 from bench.row import Row
-from shared import events
-from shared.events.codec import encode
-from shared.money import Amount
-from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
+from garant import events
+from garant.events.codec import encode
+from garant.money import Amount
+from garant.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 
 RELEASE = "a31a384c"
 _START = parse_instant("2026-01-01T00:00:00.000Z")

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from bench.row import Row
+from garant.events import Evidence, TargetEvent, TargetsObserved, TargetStateChanged
+from garant.events.codec import encode, state_decoder
+from garant.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.history.snapshot import encode_snapshot
 from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
-from shared.events import Evidence, TargetEvent, TargetsObserved, TargetStateChanged
-from shared.events.codec import encode, state_decoder
 from shared.locales.locale import LANGUAGES
-from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from shared.topics import UPTIME_CHANGES
 
 NOW = parse_instant("2026-11-28T09:00:00.000Z")

@@ -27,10 +27,10 @@ from bench.row import Row
 from bench.workload import GARANT, record
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
-from shared.events import ProbeResult
+from garant.events import ProbeResult
+from garant.time import HOUR
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import HOUR
 from shared.topics import PROBE_RESULTS
 
 READY_S = 120.0

@@ -18,11 +18,11 @@ from typing import Any
 import msgspec
 
 from bench.row import Row
+from garant.client.status.targets import Condition
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.page_folder import PageFolder
 from services.status.pages.renderer import PageRenderer, asset
 from services.status.site.model import ConditionChange, Site
-from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES, Language
 from tests.status import sites
 

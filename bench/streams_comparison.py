@@ -26,8 +26,8 @@ from bench.row import Row
 from bench.throughput import Line, _median, _round, alone
 from bench.workload import CHECKS, LOCATIONS, OUTAGE_EVERY
 from cli.local.jars import JarsUnavailable, fetch_jars
-from shared.events import TargetStateChanged
-from shared.events.codec import decode_event
+from garant.events import TargetStateChanged
+from garant.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

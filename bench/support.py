@@ -16,15 +16,15 @@ from multiprocessing import get_context
 from typing import Any
 
 from bench.row import Row
+from garant import events
+from garant.events import Severity
+from garant.events.codec import decode_entry_with_event, encode, encode_entry
+from garant.money import Amount
+from garant.terms import BUILT_IN
+from garant.time import HOUR, Instant, parse_instant
 from services.sla.projections.engine.history import EMPTY_DIGEST, History, extend_digest
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.support_hours import SupportHours
-from shared import events
-from shared.events import Severity
-from shared.events.codec import decode_entry_with_event, encode, encode_entry
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, Instant, parse_instant
 
 _MONDAY = parse_instant("2026-11-23T07:00:00.000Z")
 _ACCOUNTS = 1_000

@@ -24,6 +24,9 @@ from sqlalchemy import Engine, Table, insert, text
 
 from bench.row import Row
 from cli.local import demo
+from garant.events import TicketOpened
+from garant.events.codec import encode
+from garant.time import DAY, HOUR, Instant, format_instant
 from services.support.email.writing.compose_email import Email, compose_email
 from services.support.tables import (
     addresses,
@@ -40,10 +43,7 @@ from services.support.tables import (
 )
 from services.support.tickets.full_text import join_words
 from shared.database import wall_clock, write_transaction
-from shared.events import TicketOpened
-from shared.events.codec import encode
 from shared.runtime import logs
-from shared.time import DAY, HOUR, Instant, format_instant
 from tests.console.console import new_console, sign_in
 from tests.support.helper import TOKEN, SetClock, serve_api, support_database
 

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from shared.events import (
+from garant.events import (
     Check,
     CheckOutcome,
     ProbeEvent,
@@ -16,10 +16,10 @@ from shared.events import (
     ProbeResults,
     TargetDeclared,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.time import MINUTE, Instant
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import partition_of
-from shared.time import MINUTE, Instant
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 """The command."""

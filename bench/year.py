@@ -30,17 +30,18 @@ import msgspec
 from bench.baseline import BASELINE, ROOT, unpack_commit
 from bench.replay_cost import compile_source, measure_cost, replay_together
 from bench.row import Row
+from garant import events
+from garant.events import Event, Source
+from garant.events.codec import encode, encode_entry, encode_state
+from garant.money import Amount
+from garant.terms import BUILT_IN
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.support_hours import SupportHours
 from services.sla.projections.promises.deadlines import ResponseTerms
-from shared import calendar, events
-from shared.events import Event, Source
-from shared.events.codec import encode, encode_entry, encode_state
+from shared import calendar
 from shared.kafka.ordered_producer import partition_of
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 
 TARGETS, SUBSCRIPTIONS, OUTAGES, TICKETS = 1_000, 800, 2_000, 20_000
 """The last two are of one year."""

@@ -6,9 +6,9 @@ from typing import Any
 
 from cli.commands.invoice import print_invoice_or_draft
 from cli.local.demo.status_posts import call_as_olga
-from shared.contracts.billing.invoices import DraftResponse, InvoiceResponse
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.reading import read
+from garant.client.billing.invoices import DraftResponse, InvoiceResponse
+from garant.client.endpoint import Endpoint
+from garant.client.reading import read
 
 Row = dict[str, Any]
 

@@ -12,10 +12,10 @@ import click
 from cli.commands.options import default_author
 from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
-from shared.errors import OperatorError
+from garant.client.author import escape_author, set_author
+from garant.errors import OperatorError
 from shared.runtime.checkout import link_docs
 from shared.runtime.settings_file import load_settings_file
-from shared.web.author import escape_author, set_author
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
 """The work of services and simulations must not be recorded in the name of whoever started them."""

@@ -17,12 +17,10 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from services.sla.projections.measures.failed_requests import check_count
-from services.sla.runtime.journal import JournalMissing, KafkaJournal, has_reached_rules
-from shared.choices import COUNTS_WARNING, V2_TERMS_WARNING
-from shared.clock import wall_clock
-from shared.errors import OperatorError
-from shared.events import (
+from garant.choices import COUNTS_WARNING, V2_TERMS_WARNING
+from garant.client.author import current_author
+from garant.errors import OperatorError
+from garant.events import (
     ClockAdvanced,
     DowntimeCorrected,
     Event,
@@ -39,8 +37,12 @@ from shared.events import (
     TargetStateChanged,
     TermsPublished,
 )
-from shared.events.codec import Undecodable, decode_event, encode
-from shared.events.count_batches import batch_counts, is_backfill
+from garant.events.codec import Undecodable, decode_event, encode
+from garant.events.count_batches import batch_counts, is_backfill
+from garant.time import MINUTE, format_instant
+from services.sla.projections.measures.failed_requests import check_count
+from services.sla.runtime.journal import JournalMissing, KafkaJournal, has_reached_rules
+from shared.clock import wall_clock
 from shared.kafka.cloudevents import PUBLISH_SOURCE, event_headers
 from shared.kafka.ordered_producer import count_partitions, split_by_partition
 from shared.kafka.permissions import PERMISSION_ERRORS, Access, PermissionMissing, explain_error
@@ -48,12 +50,10 @@ from shared.kafka.publish import send_record, service_broker
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.terms.drafts.draft_json import DraftInvalid
-from shared.time import MINUTE, format_instant
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
-from shared.web.author import current_author
 
 _MAX_UNACKNOWLEDGED = 2_000
 _CLOCK_DIFFERENCE_MS = MINUTE

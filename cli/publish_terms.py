@@ -11,11 +11,11 @@ import click
 import msgspec
 
 from cli.commands.terms_preview import format_warning, merge_warnings
-from shared.contracts.client import STATUS, RequestRefused
-from shared.contracts.status.terms import CHECK_SUBSCRIPTIONS
-from shared.errors import OperatorError
-from shared.events import AnyTermsPublished, TermsPublished, TermsPublishedV2
-from shared.events.terms_forms import LATEST_FORM
+from garant.client import STATUS, RequestRefused
+from garant.client.status.terms import CHECK_SUBSCRIPTIONS
+from garant.errors import OperatorError
+from garant.events import AnyTermsPublished, TermsPublished, TermsPublishedV2
+from garant.events.terms_forms import LATEST_FORM
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.traps import find_traps

@@ -13,8 +13,8 @@ from functools import cache, lru_cache
 from importlib import import_module, resources
 from zoneinfo import ZoneInfo
 
-from shared.time import DAY, HOUR, MINUTE, SECOND
-from shared.unicode14 import quote
+from garant.time import DAY, HOUR, MINUTE, SECOND
+from garant.unicode14 import quote
 
 _DAY = timedelta(days=1)
 

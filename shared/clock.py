@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from shared.time import Instant
+from garant.time import Instant
 
 Clock = Callable[[], Instant]
 

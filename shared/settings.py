@@ -19,9 +19,9 @@ from pydantic import (
 from pydantic_core import ErrorDetails
 from pydantic_settings import BaseSettings, SettingsConfigDict, SettingsError
 
+from garant.errors import OperatorError
+from garant.home import DEFAULT_HOME, home_folder
 from shared.calendar import spell_zone
-from shared.errors import OperatorError
-from shared.security.private_files import DEFAULT_HOME, home_folder
 from shared.topics import Spread, Topic
 
 

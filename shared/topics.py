@@ -12,8 +12,8 @@ from typing import Any
 
 from msgspec import Struct
 
-from shared import events
-from shared.time import DAY
+from garant import events
+from garant.time import DAY
 
 MAX_RECORD_BYTES = 8 * 1024 * 1024
 """The largest record on any topic."""

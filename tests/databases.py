@@ -14,8 +14,8 @@ from typing import Any
 
 from sqlalchemy import Engine, create_engine, event, make_url, text
 
+from garant.time import Instant, parse_instant
 from shared.database import DatabaseConfig, migrate, open_engine
-from shared.time import Instant, parse_instant
 from tests.containers import POSTGRES_IMAGE, choose_image, postgres_container
 from tests.plugins.selection import refuse_in_quick_suite
 from tests.plugins.shared_servers import shared_server, until_the_end

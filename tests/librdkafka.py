@@ -8,7 +8,7 @@ from typing import Any, Literal, NamedTuple
 
 from confluent_kafka import Producer
 
-from shared.events.codec import encode
+from garant.events.codec import encode
 from shared.kafka.blocking_reader import partition_offsets
 from shared.settings import KafkaSettings
 from shared.topics import Topic, key_of

@@ -6,8 +6,8 @@ from typing import Any
 
 from PIL import Image, ImageDraw
 
+from garant.client.support.profile import Brand
 from services.support.installation.profile.logo import encode_logo
-from shared.contracts.support.profile import Brand
 
 
 def draw_logo(ink: str = "black") -> Image.Image:

@@ -4,7 +4,7 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
 
 BETTER = Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal("99.9")))
 QUARTERLY = Plan(uptime=replace(BUILT_IN_UPTIME, period="quarter"))

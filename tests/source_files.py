@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[1]
-PACKAGES = ("cli", "services", "shared")
+PACKAGES = ("cli", "garant", "services", "shared")
 
 
 def sources(*paths: str) -> list[str]:

@@ -5,9 +5,9 @@ from itertools import count
 
 from sqlalchemy import MetaData
 
+from garant.events.codec import encode
+from garant.events.terms import terms_event
 from shared.database import write_transaction
-from shared.events.codec import encode
-from shared.events.terms import terms_event
 from shared.terms.store import TermsRecord, read_records, store_records, terms_records_table
 
 TABLE = terms_records_table(MetaData())

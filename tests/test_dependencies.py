@@ -19,13 +19,13 @@ pytestmark = pytest.mark.slow  # `make check` runs these, too
 ROOT = Path(__file__).resolve().parents[1]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 RUNTIME = PROJECT["project"]["dependencies"]
-OURS = {"cli", "services", "shared", "tests", "bench"}
+OURS = {"cli", "garant", "services", "shared", "tests", "bench"}
 IN_OTHER_ENVIRONMENTS = {"tests/connectors/tryton_data.py", "tests/console/identity_provider.py"}
 """Run by the Python of a server that the tests install."""
 
 
 def test_the_product_imports_only_what_it_depends_on() -> None:
-    assert find_undeclared(sources("cli", "services", "shared"), RUNTIME) == []
+    assert find_undeclared(sources("cli", "garant", "services", "shared"), RUNTIME) == []
 
 
 def test_tests_and_tools_import_only_what_is_declared_for_development() -> None:

@@ -13,8 +13,9 @@ from typing import NamedTuple
 
 import pytest
 
-from shared.choices import LANGUAGES
+from garant.choices import LANGUAGES
 from shared.kafka.permissions import ACCESS
+from shared.old_paths.table import MODULES, NAMES
 from shared.topics import TOPICS
 from tests.source_files import PACKAGES, ROOT, Source, module, read_product, read_source, sources
 
@@ -22,20 +23,11 @@ pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 PROJECTIONS = "services/sla/projections"
 PURE_SHARED = (
-    *(
-        "shared/events",
-        "shared/calendar.py",
-        "shared/choices.py",
-        "shared/decoding.py",
-        "shared/events/codec.py",
-        "shared/money.py",
-        "shared/unicode14.py",
-        "shared/events/target_lists.py",
-        "shared/terms/credit_periods.py",
-    ),
-    *("shared/terms/rules.py", "shared/terms/model.py", "shared/terms/plans.py", "shared/terms/versions.py"),
+    *("garant/events", "garant/choices.py", "garant/decoding.py", "garant/errors.py", "garant/money.py"),
+    *("garant/terms.py", "garant/time.py", "garant/unicode14.py", "shared/calendar.py"),
+    *(f"shared/terms/{name}.py" for name in ("credit_periods", "plans", "rules", "versions")),
 )
-"""What a projection may use of `shared`, with `shared/time.py`: values and their bytes."""
+"""What a projection may use of `garant` and `shared`: values and their bytes."""
 IMPURE = {
     *("asyncio", "concurrent", "io", "logging", "multiprocessing", "os", "pathlib", "random", "secrets"),
     *("select", "signal", "socket", "subprocess", "tempfile", "threading", "time", "uuid"),
@@ -49,8 +41,8 @@ def imported(path: str) -> set[str]:
     return {name for _, name in source.imports} | {node.module for node in source.nodes(ast.ImportFrom)}
 
 
-PURE = sources(PROJECTIONS, *PURE_SHARED, "shared/time.py")
-PURE_MODULES = {module(path) for path in PURE} | {"shared"}
+PURE = sources(PROJECTIONS, *PURE_SHARED)
+PURE_MODULES = {module(path) for path in PURE} | {"garant", "shared"}
 
 
 @pytest.mark.parametrize("path", PURE)
@@ -58,7 +50,7 @@ def test_projections_import_only_the_standard_library_msgspec_and_each_other(pat
     """No broker, clock, randomness or environment: the same events always lead to the same bytes."""
     for name in imported(path):
         top = name.partition(".")[0]
-        if top in ("services", "shared"):
+        if top in PACKAGES:
             assert {name, name.rpartition(".")[0]} & PURE_MODULES, f"{path} imports {name}, which is not pure"
         else:
             assert top in sys.stdlib_module_names | {"msgspec"}, f"{path} imports {name}"
@@ -80,10 +72,10 @@ BILLING_PURE = [
 
 @pytest.mark.parametrize("path", BILLING_PURE)
 def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None:
-    allowed = PURE_MODULES | {"shared.errors", "shared.terms.credit_periods"} | set(map(module, BILLING_PURE))
+    allowed = PURE_MODULES | set(map(module, BILLING_PURE))
     for name in imported(path):
         top = name.partition(".")[0]
-        if top in ("services", "shared"):
+        if top in PACKAGES:
             assert {name, name.rpartition(".")[0]} & allowed, f"{path} imports {name}"
         else:
             assert top in sys.stdlib_module_names - IMPURE | {"msgspec"}, f"{path} imports {name}"
@@ -196,14 +188,36 @@ def test_no_service_imports_another_one_or_the_command_line(path: str) -> None:
         assert name.partition(".")[0] not in ("cli", "tests", "bench"), f"{path} imports {name}"
 
 
-@pytest.mark.parametrize("path", sources("shared"))
-def test_shared_modules_import_no_service(path: str) -> None:
-    assert not [
-        name for name in imported(path) if name.partition(".")[0] in ("services", "cli", "tests", "bench")
-    ]
+def find_imports(paths: Iterable[str], *packages: str) -> list[str]:
+    return [f"{path}: {name}" for path in paths for name in imported(path) if name.split(".")[0] in packages]
 
 
-@pytest.mark.parametrize("path", sources("services", "shared", "cli"))
+def test_shared_modules_import_no_service() -> None:
+    assert find_imports(sources("shared"), "services", "cli", "tests", "bench") == []
+
+
+def test_what_other_programs_import_needs_no_other_package_of_ours_and_no_server() -> None:
+    paths = set(sources("garant")) - {"garant/__main__.py"}
+    assert find_imports(paths, "shared", "services", "cli", "tests", "bench") == []
+    assert find_imports(paths, "fastapi", "starlette", "sqlalchemy", "aiokafka", "kafka", "faststream") == []
+
+
+def test_the_product_uses_no_old_path() -> None:
+    """Released migrations are never edited, so they may."""
+    old = {
+        *MODULES,
+        *(
+            f"{path}.{name.partition('=')[0]}"
+            for path, homes in NAMES.items()
+            for names in homes.values()
+            for name in names.split()
+        ),
+    }
+    paths = (path for path in sources(*PACKAGES) if "/migrations/versions/" not in path)
+    assert [f"{path}: {name}" for path in paths for name in imported(path) & old] == []
+
+
+@pytest.mark.parametrize("path", sources(*PACKAGES))
 def test_topics_are_named_in_the_registry_only(path: str) -> None:
     """A topic that is named by hand lacks the prefix of the installation."""
     if path == "shared/topics.py":
@@ -333,7 +347,7 @@ RULES = {
     "figures come from the SLA projection or shared.terms.rules": Rule(
         find_calculations,
         (
-            *("services/sla/", "shared/terms/rules.py", "shared/terms/model.py"),
+            *("services/sla/", "shared/terms/rules.py", "garant/terms.py"),
             "shared/terms/wording/",  # it only converts units
             # Checks of a draft, which judge no customer's month.
             *("shared/terms/drafts/traps.py", "shared/terms/drafts/example_credits.py"),
@@ -390,7 +404,7 @@ RULES = {
     ),
     "consumers and their records are typed": Rule(
         find_untyped_readers,
-        ("shared/events/codec.py", "shared/topics.py"),  # their records are events of any type
+        ("garant/events/codec.py", "shared/topics.py"),  # their records are events of any type
         ("def f(consumer: Any): pass", "def f(records: list[Any]): pass"),
     ),
     "tables, YAML, dates and numbers are read by shared.user_input": Rule(
@@ -438,7 +452,7 @@ RULES = {
     "the languages are listed by Language": Rule(
         find_language_lists,
         (
-            "shared/choices.py",
+            "garant/choices.py",
             # tests/shared/locales/test_languages.py checks that these two leave out no language.
             *("shared/user_input/words.py", "cli/commands/settings.py"),
             "services/console/screens/reports/report.py",  # browsers' languages that have a decimal comma
@@ -476,7 +490,8 @@ RULES = {
         uses(
             r"services\.(?!status\.public\b)\w+",
             "aiokafka|kafka|faststream|sqlalchemy",
-            r"shared\.(kafka\w*|database|contracts|security\.tokens|web\.api|runtime\.service_runner)",
+            r"shared\.(kafka\w*|database|requests|security\.tokens|web\.api|runtime\.service_runner)",
+            r"garant\.client|shared\.web\.(support_client|handover)",
         ),
         (),
         ("from services.status.terms.api import terms_routes", "from shared.kafka import send_record"),

@@ -18,8 +18,8 @@ from cli.commands.options import json_option
 from cli.commands.output import format_time, print_rows
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.backups import CONFIRM_REVIEW, GET_BACKUPS
+from garant.client import SUPPORT
+from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
 
 archive = click.Group(
     "archive",

@@ -17,8 +17,8 @@ import msgspec
 from msgspec import Struct
 
 from cli.archive.storage import ArchiveDamaged, Storage
-from shared.errors import OperatorError
-from shared.time import plausible_instant
+from garant.errors import OperatorError
+from garant.time import plausible_instant
 
 FORMAT = 1
 MANIFEST = "manifest.json"

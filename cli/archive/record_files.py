@@ -16,9 +16,9 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from msgspec import Struct, structs
 
-from shared.events import CheckOutcome, ProbeResult, ProbeResults, TargetDeclared
-from shared.events.codec import Undecodable, decode_probe_event, encode
-from shared.time import Instant
+from garant.events import CheckOutcome, ProbeResult, ProbeResults, TargetDeclared
+from garant.events.codec import Undecodable, decode_probe_event, encode
+from garant.time import Instant
 
 ROW_GROUP_BYTES = 32 * 1024 * 1024
 """How many bytes of records are compressed together."""

@@ -29,7 +29,7 @@ from cli.archive.read_archive import check_files, read_partition
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.storage import Storage
 from cli.archive.write_archive import HISTORY, Report
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.blocking_reader import partition_offsets
 from shared.kafka.permissions import permission_missing
 from shared.kafka.security import aiokafka_arguments

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from pyarrow import fs
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.security.private_files import write_atomically
 
 _SCHEME = "s3://"

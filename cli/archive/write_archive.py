@@ -30,11 +30,11 @@ from cli.archive.partition_writer import PartitionWriter
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.repair_archive import FileRepair, adopt_files, list_record_files, read_unchecked
 from cli.archive.storage import ArchiveDamaged, Storage
-from shared.errors import OperatorError
+from garant.errors import OperatorError
+from garant.time import format_instant
 from shared.kafka.blocking_reader import OffsetLookup, open_reader, partition_offsets
 from shared.kafka.topic_reader import RecordsMissing
 from shared.settings import KafkaSettings
-from shared.time import format_instant
 from shared.topics import (
     JOURNAL,
     PROBE_RESULTS,

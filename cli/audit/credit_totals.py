@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
+from garant.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
+from garant.events.codec import decode_entry_with_event
+from garant.money import format_amount
 from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.audit.format_values import format_local_time
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
-from shared.events.codec import decode_entry_with_event
-from shared.money import format_amount
 
 _CORRECTED, _IMPORTED = "Corrected by a person", "Imported from a former monitor"
 _HELD = "Not counted: the file ends while these wait for the rest of an import"

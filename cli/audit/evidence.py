@@ -12,14 +12,14 @@ from cli.audit.evidence_check import check
 from cli.audit.open_journal import open_journal
 from cli.commands import signing_keys
 from cli.format1.locations import readable_archive
+from garant.client import STATUS, RequestRefused
+from garant.client.status.evidence import GET_EVIDENCE, wait_for_evidence
+from garant.client.tokens import TokenMissing
+from garant.events.codec import decode_credit, encode
+from garant.time import Instant, format_instant
 from services.sla.audit.evidence.replay_file import Evidence, make_evidence
-from shared.contracts.client import STATUS, RequestRefused
-from shared.contracts.status.evidence import GET_EVIDENCE, wait_for_evidence
-from shared.events.codec import decode_credit, encode
 from shared.locales.plurals import plural
 from shared.runtime import logs
-from shared.security.tokens import TokenMissing
-from shared.time import Instant, format_instant
 
 
 class _AccountOrCommand(click.Group):

@@ -13,15 +13,15 @@ from msgspec import Raw
 from cli.audit.late_facts import HEADING, describe_late_facts
 from cli.audit.replay import late_facts_of_file
 from cli.commands.output import one_line, print_json
+from garant.client.status.late_facts import LateFact
+from garant.errors import OperatorError
+from garant.events.codec import encode
+from garant.money import Amount, format_amount
 from services.sla.audit.evidence.comparison import compare_files, describe_figure, find_revised
 from services.sla.audit.evidence.other_versions import explain_by_versions
 from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
 from services.sla.audit.format_values import format_local_time
 from shared.calendar import tzdata_version
-from shared.contracts.status.late_facts import LateFact
-from shared.errors import OperatorError
-from shared.events.codec import encode
-from shared.money import Amount, format_amount
 from shared.security.signatures import BadSignature, read_public_keys
 from shared.user_input.text_files import TextUnreadable, decode_text
 

@@ -14,10 +14,10 @@ from rich.console import Console
 from cli.audit.explanation_page import print_explanation
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka, report_waiting
+from garant.events.codec import encode
 from services.sla.audit.explain.credit_proof import prove_credit
 from services.sla.audit.explain.explanation import Explanation
 from services.sla.audit.explain.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
-from shared.events.codec import encode
 
 _WIDTH = 100
 """The width of the text, also when it is written to a file."""

@@ -13,6 +13,8 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.audit.late_facts import HEADING, describe_late_facts
+from garant.money import format_amount
+from garant.time import format_instant, parse_instant
 from services.sla.audit.explain.calculation import describe_limit, earned_amount
 from services.sla.audit.explain.explanation import Explanation, TargetPeriod
 from services.sla.audit.explain.fee_and_cap import FeeLine
@@ -21,10 +23,8 @@ from services.sla.audit.explain.probe_evidence import ConfirmedChange
 from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.locales.durations import format_duration
-from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter
 from shared.terms.rules import excluded_is_up
-from shared.time import format_instant, parse_instant
 
 _MAX_PERIODS = 40
 """How many states of targets are shown; --json has them all."""

@@ -7,9 +7,9 @@ from heapq import merge
 
 import click
 
+from garant.client.status.late_facts import LateFact
+from garant.time import SECOND
 from services.sla.audit.format_values import format_local_time
-from shared.contracts.status.late_facts import LateFact
-from shared.time import SECOND
 
 HEADING = "Recorded late, or not by the probes"
 

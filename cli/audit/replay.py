@@ -26,14 +26,9 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.format1.events import decode_any_line
 from cli.format1.locations import readable_archive
-from services.sla.late_facts.facts import Facts
-from services.sla.late_facts.finder import find_late_facts
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
-from shared.contracts.status.late_facts import LateFact
-from shared.events import DecodedEntry, ProbeEvent
-from shared.events.codec import (
+from garant.client.status.late_facts import LateFact
+from garant.events import DecodedEntry, ProbeEvent
+from garant.events.codec import (
     Undecodable,
     decode_entry_with_event,
     decode_probe_event,
@@ -41,6 +36,11 @@ from shared.events.codec import (
     encode_entry,
     line_as_entry,
 )
+from services.sla.late_facts.facts import Facts
+from services.sla.late_facts.finder import find_late_facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
+from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
 from shared.runtime.rare_collections import rare_collections
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable

@@ -10,18 +10,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping
 
+from garant.errors import OperatorError
+from garant.events import JournalPosition
+from garant.events.codec import decode_emitted_event
+from garant.events.restatements import is_restatement
+from garant.time import DAY, HOUR
 from services.sla.projections.engine.history import EMPTY_DIGEST, History, extend_digest
 from services.sla.runtime.journal import KafkaJournal
 from services.sla.runtime.newer_python import find_divergence
 from services.sla.runtime.sla_snapshots import restore_history
 from services.sla.runtime.state_store import StateUnusable, read_manifest
-from shared.errors import OperatorError
-from shared.events import JournalPosition
-from shared.events.codec import decode_emitted_event
-from shared.events.restatements import is_restatement
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader, read_topic
 from shared.settings import KafkaSettings
-from shared.time import DAY, HOUR
 from shared.topics import CREDITS, DEADLINES, MONTHS, NOTICES, QUOTA, REJECTED, SLA_STATE, Topic
 
 EMITTED_TOPICS = (MONTHS, CREDITS, DEADLINES, QUOTA, NOTICES, REJECTED)

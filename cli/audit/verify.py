@@ -17,9 +17,9 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.commands.typed_values import TypedValue
 from cli.format1.locations import readable_archive
+from garant.errors import OperatorError
+from garant.events.codec import encode
 from services.sla.projections.engine.sla_projection import JournalCorrupted
-from shared.errors import OperatorError
-from shared.events.codec import encode
 from shared.locales.plurals import counted
 from shared.runtime.checkout import link_docs
 from shared.user_input.durations import read_seconds

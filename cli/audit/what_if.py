@@ -23,6 +23,9 @@ from cli.commands.options import processes_option
 from cli.commands.output import print_json
 from cli.commands.terms import read_terms
 from cli.format1.locations import readable_archive
+from garant.errors import OperatorError
+from garant.events import TermsPublishedV3
+from garant.money import format_amount
 from services.sla.audit.terms_comparison import (
     OPTIONAL_FIGURES,
     Comparison,
@@ -31,10 +34,7 @@ from services.sla.audit.terms_comparison import (
     overrule_terms,
     sum_optional_figures,
 )
-from shared.errors import OperatorError
-from shared.events import TermsPublishedV3
 from shared.locales.plurals import plural
-from shared.money import format_amount
 from shared.terms.versions import TermsVersion
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 

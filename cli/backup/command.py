@@ -21,11 +21,12 @@ from cli.backup.restore import restore_installation
 from cli.backup.settings import BackupSettings
 from cli.local.find_broker import connect_kafka, report_waiting
 from cli.local.run_state import read_run
+from garant.client import SUPPORT
+from garant.client.support.backups import REPORT_BACKUP
+from garant.errors import OperatorError
+from garant.home import home_folder
 from shared.clock import wall_clock
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.backups import REPORT_BACKUP
-from shared.errors import OperatorError
-from shared.security.private_files import home_folder, make_private_folder
+from shared.security.private_files import make_private_folder
 
 _target = click.argument("target", default=lambda: BackupSettings().target)
 

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 from msgspec import DecodeError, Struct, json
 
 from cli.archive.storage import ArchiveDamaged, Storage
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 SECRETS = "secrets/"  # the subfolder that is encrypted, or left out
 _PATH = re.compile(r"dumps/(?P<name>\d{8}T\d{6}Z)\.(?:(?P<index>index)|.+\.(?:gz|enc))")

@@ -8,15 +8,9 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_fields, print_json, print_table
-from shared.contracts.client import STATUS
-from shared.contracts.status.alerts import (
-    GET_ALERT,
-    LIST_ALERTS,
-    LISTED_ON_REQUEST,
-    SEND_TEST_ALERT,
-    SentAlert,
-)
-from shared.errors import OperatorError
+from garant.client import STATUS
+from garant.client.status.alerts import GET_ALERT, LIST_ALERTS, LISTED_ON_REQUEST, SEND_TEST_ALERT, SentAlert
+from garant.errors import OperatorError
 
 app = click.Group(help="See the alerts that staff were sent, and send a test.")
 

@@ -10,9 +10,9 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
-from shared.contracts.client import STATUS, RequestRefused
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.status.budgets import (
+from garant.client import STATUS, RequestRefused
+from garant.client.endpoint import Endpoint
+from garant.client.status.budgets import (
     LIST_ACCOUNT_BUDGETS,
     LIST_BUDGET_CAUSES,
     LIST_BUDGETS,
@@ -20,10 +20,10 @@ from shared.contracts.status.budgets import (
     BudgetCause,
     Stake,
 )
-from shared.errors import OperatorError
+from garant.errors import OperatorError
+from garant.money import format_amount
+from garant.time import format_instant
 from shared.locales.durations import format_downtime
-from shared.money import format_amount
-from shared.time import format_instant
 
 _Row = TypeVar("_Row", Budget, BudgetCause)
 

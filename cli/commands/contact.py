@@ -9,8 +9,8 @@ import click
 from cli.commands.options import LANGUAGES, account_option, json_option
 from cli.commands.output import print_table
 from cli.commands.typed_values import ADDRESSES, SENDER
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.contacts import (
+from garant.client import SUPPORT
+from garant.client.support.contacts import (
     ERASE_CONTACT,
     ERASE_SENDER,
     LIST_CONTACTS,

@@ -10,7 +10,8 @@ from cli.commands.invoice import print_invoices
 from cli.commands.options import account_option, author_option, json_option, required_key_option
 from cli.commands.output import print_json, print_table
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.contracts.billing.credits import (
+from garant.client import BILLING
+from garant.client.billing.credits import (
     CLAIM_CREDIT,
     DECLINE_CREDITS,
     LIST_CLAIMS,
@@ -27,11 +28,10 @@ from shared.contracts.billing.credits import (
     CreditResponse,
     HeldCreditResponse,
 )
-from shared.contracts.billing.invoices import LIST_UNSETTLED
-from shared.contracts.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
-from shared.contracts.client import BILLING
-from shared.errors import OperatorError
-from shared.money import format_amount, parse_amount
+from garant.client.billing.invoices import LIST_UNSETTLED
+from garant.client.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
+from garant.errors import OperatorError
+from garant.money import format_amount, parse_amount
 
 _REVIEWS = {
     "unmeasured": "the credit would be smaller had the unmeasured time been up. `garant explain CREDIT` "

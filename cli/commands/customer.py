@@ -9,11 +9,11 @@ import click
 from cli.commands.options import LANGUAGES, author_option, json_option
 from cli.commands.output import print_fields, print_json, print_table
 from cli.commands.typed_values import ADDRESS, COUNTRY
+from garant.client import BILLING, SUPPORT
+from garant.client.billing.customer_emails import GET_CUSTOMER_EMAILS, SWITCH_CUSTOMER_EMAILS
+from garant.client.billing.customers import DELETE_CUSTOMER, GET_CUSTOMER, LIST_CUSTOMERS, PUT_CUSTOMER
+from garant.client.support.notifications import ERASE_INVOICE_EMAILS
 from services.billing.invoices.documents.printable import PRINTED_AS
-from shared.contracts.billing.customer_emails import GET_CUSTOMER_EMAILS, SWITCH_CUSTOMER_EMAILS
-from shared.contracts.billing.customers import DELETE_CUSTOMER, GET_CUSTOMER, LIST_CUSTOMERS, PUT_CUSTOMER
-from shared.contracts.client import BILLING, SUPPORT
-from shared.contracts.support.notifications import ERASE_INVOICE_EMAILS
 
 app = click.Group(help="Manage the billing details of your customers.")
 

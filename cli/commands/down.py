@@ -10,8 +10,8 @@ from contextlib import suppress
 import click
 
 from cli.local.run_state import read_run
-from shared.errors import OperatorError
-from shared.security.private_files import home_folder
+from garant.errors import OperatorError
+from garant.home import home_folder
 
 _STOP_S = 90.0
 """Most services stop at once, but each may take 20 seconds."""

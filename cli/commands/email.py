@@ -8,18 +8,11 @@ from typing import Any
 import click
 
 from cli.commands.options import SEVERITIES, json_option
-from cli.commands.output import (
-    format_time,
-    one_line,
-    print_fields,
-    print_json,
-    print_table,
-    print_text,
-)
+from cli.commands.output import format_time, one_line, print_fields, print_json, print_table, print_text
 from cli.commands.typed_values import DATE, INSTANT, SENDER
-from shared.contracts.client import SUPPORT
-from shared.contracts.reading import takes_json
-from shared.contracts.support.inbox import (
+from garant.client import SUPPORT
+from garant.client.reading import takes_json
+from garant.client.support.inbox import (
     COUNT_SKIPPED_EMAILS,
     DISCARD_EMAIL,
     DISCARD_SENDER,
@@ -32,8 +25,8 @@ from shared.contracts.support.inbox import (
     Message,
     MessageWithFiles,
 )
-from shared.contracts.support.outbox import EmailWithText
-from shared.contracts.support.tickets import SPLIT_EMAIL
+from garant.client.support.outbox import EmailWithText
+from garant.client.support.tickets import SPLIT_EMAIL
 from shared.locales.plurals import plural
 
 app = click.Group(help="View received emails; review the quarantine.")

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 
 import click
 
-from shared.contracts.client import BILLING
+from garant.client import BILLING
 from shared.customer_import.columns import FIELDS
 from shared.customer_import.findings import finding
 from shared.customer_import.mapping import ColumnsUnclear, SheetColumns

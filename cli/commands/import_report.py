@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.progress import Progress as ProgressBar
 
 from cli.commands.output import one_line, print_json
-from shared.contracts.client import SUPPORT
+from garant.client import SUPPORT
 from shared.customer_import.columns import ADDRESS_COLUMNS
 from shared.customer_import.findings import Finding
 from shared.customer_import.report import PlannedInvoice, Report, RowResult, sum_totals

@@ -15,8 +15,8 @@ from cli.commands.page_texts import (
     texts_by_language,
     title_option,
 )
-from shared.contracts.client import STATUS
-from shared.contracts.status.incidents import (
+from garant.client import STATUS
+from garant.client.status.incidents import (
     GET_INCIDENT,
     LIST_INCIDENTS,
     OPEN_INCIDENT,

@@ -13,13 +13,14 @@ from cli.commands.options import LANGUAGES, account_option, author_option, json_
 from cli.commands.output import print_json, print_table
 from cli.commands.seller import fetch_seller
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.contracts.billing.imports import (
+from garant.client import BILLING, SUPPORT
+from garant.client.billing.imports import (
     LIST_WAITING_INVOICES,
     MARK_INVOICED_ELSEWHERE,
     RELEASE_WAITING,
     TermCountResponse,
 )
-from shared.contracts.billing.invoices import (
+from garant.client.billing.invoices import (
     GET_HOLD,
     GET_INVOICE,
     GET_NEXT_INVOICE,
@@ -39,10 +40,9 @@ from shared.contracts.billing.invoices import (
     InvoiceResponse,
     PendingInvoiceResponse,
 )
-from shared.contracts.client import BILLING, SUPPORT
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.reading import takes_json
-from shared.errors import OperatorError
+from garant.client.endpoint import Endpoint
+from garant.client.reading import takes_json
+from garant.errors import OperatorError
 from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
@@ -96,11 +96,11 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
     """
     from msgspec.structs import replace
 
+    from garant.client.billing.seller import Seller
+    from garant.client.support.profile import GET_BRAND
     from services.billing.customers.parties import read_seller
     from services.billing.invoices.documents.document import sample_invoice  # only this command needs it
     from services.billing.invoices.documents.pdf import render_pdf
-    from shared.contracts.billing.seller import Seller
-    from shared.contracts.support.profile import GET_BRAND
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller().seller)
     if not settings.accounts:

@@ -17,9 +17,9 @@ from cli.commands.page_texts import (
     title_option,
     until_option,
 )
-from shared.choices import Language
-from shared.contracts.client import STATUS
-from shared.contracts.status.maintenance import (
+from garant.choices import Language
+from garant.client import STATUS
+from garant.client.status.maintenance import (
     CANCEL_MAINTENANCE,
     CHANGE_MAINTENANCE,
     GET_MAINTENANCE,

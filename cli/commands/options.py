@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from cli.commands.typed_values import INSTANT
-from shared.choices import LANGUAGES as _LANGUAGE_CODES
-from shared.web.author import current_author
+from garant.choices import LANGUAGES as _LANGUAGE_CODES
+from garant.client.author import current_author
 
 
 class _LanguageChoice(click.Choice[str]):

@@ -9,9 +9,9 @@ import click
 from cli.commands.email import print_text_record
 from cli.commands.options import account_option, json_option
 from cli.commands.output import format_time, print_table
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.notifications import LIST_PENDING_NOTIFICATIONS
-from shared.contracts.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, LIST_SENT_EMAILS, RESEND_EMAIL
+from garant.client import SUPPORT
+from garant.client.support.notifications import LIST_PENDING_NOTIFICATIONS
+from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, LIST_SENT_EMAILS, RESEND_EMAIL
 
 app = click.Group(help="View and resend sent emails.")
 

@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from shared.time import format_instant
+from garant.time import format_instant
 
 T = TypeVar("T")
 

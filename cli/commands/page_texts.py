@@ -10,7 +10,7 @@ import click
 from cli.commands.options import LANGUAGES
 from cli.commands.output import print_text
 from cli.commands.typed_values import INSTANT
-from shared.choices import Language
+from garant.choices import Language
 
 title_option = click.option(
     "--title",

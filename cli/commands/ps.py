@@ -11,9 +11,9 @@ from rich.table import Table
 from cli.commands.options import json_option
 from cli.commands.output import print_json
 from cli.local.run_state import Component, Run, read_run
-from shared.contracts.client import send_request
+from garant.client import send_request
+from garant.home import home_folder
 from shared.locales.durations import format_distance
-from shared.security.private_files import home_folder
 
 
 @click.command()

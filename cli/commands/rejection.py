@@ -8,8 +8,8 @@ import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import format_time, print_table
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.rejections import LIST_REJECTIONS, RESOLVE_REJECTIONS, Rejection
+from garant.client import SUPPORT
+from garant.client.support.rejections import LIST_REJECTIONS, RESOLVE_REJECTIONS, Rejection
 
 app = click.Group(help="View and resolve rejected or unreadable events.")
 

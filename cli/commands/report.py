@@ -10,9 +10,9 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import print_json, print_table
 from cli.commands.typed_values import MONTH
-from shared.contracts.billing.customers import LIST_CUSTOMERS
-from shared.contracts.client import BILLING, STATUS, RequestRefused
-from shared.contracts.status.report import (
+from garant.client import BILLING, STATUS, RequestRefused
+from garant.client.billing.customers import LIST_CUSTOMERS
+from garant.client.status.report import (
     GET_REPORT,
     CustomerReport,
     MonthReport,
@@ -22,10 +22,10 @@ from shared.contracts.status.report import (
     ReportQuota,
     ReportResponses,
 )
-from shared.errors import OperatorError
+from garant.client.tokens import TokenMissing
+from garant.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
 from shared.locales.durations import format_minutes
-from shared.security.tokens import TokenMissing
 
 
 @click.command()

@@ -9,8 +9,9 @@ import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import format_time, print_fields, print_json, print_table
-from shared.contracts.billing.customers import SWISS
-from shared.contracts.billing.seller import (
+from garant.client import BILLING, SUPPORT
+from garant.client.billing.customers import SWISS
+from garant.client.billing.seller import (
     ALWAYS,
     GET_SELLER,
     LIST_IBAN_CHANGES,
@@ -21,7 +22,6 @@ from shared.contracts.billing.seller import (
     Seller,
     SellerResponse,
 )
-from shared.contracts.client import BILLING, SUPPORT
 from shared.profile.reader import KnownProfile
 
 app = click.Group(help="Set and see who sends the invoices.")

@@ -10,10 +10,10 @@ import click
 
 from cli.commands.options import LANGUAGES, json_option
 from cli.commands.output import print_fields, print_json
-from shared.contracts.billing.subscriptions import GET_REGION
-from shared.contracts.client import BILLING, SUPPORT, RequestRefused
-from shared.contracts.support.profile import GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
-from shared.security.tokens import TokenMissing
+from garant.client import BILLING, SUPPORT, RequestRefused
+from garant.client.billing.subscriptions import GET_REGION
+from garant.client.support.profile import GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
+from garant.client.tokens import TokenMissing
 
 app = click.Group(help="Set and see your company's names, look and region.")
 

@@ -8,8 +8,8 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import format_time, print_table
-from shared.contracts.client import STATUS
-from shared.contracts.status.evidence import LIST_KEYS, REPLACE_KEY, RESTORE_KEYS, SigningKey
+from garant.client import STATUS
+from garant.client.status.evidence import LIST_KEYS, REPLACE_KEY, RESTORE_KEYS, SigningKey
 from shared.security.signatures import public_pem, read_public_keys
 from shared.user_input.text_files import find_encoding
 

@@ -7,9 +7,9 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.commands.typed_values import ADDRESS, SENDER
-from shared.choices import Role
-from shared.contracts.client import SUPPORT
-from shared.contracts.support import staff
+from garant.choices import Role
+from garant.client import SUPPORT
+from garant.client.support import staff
 
 app = click.Group(help="Manage the staff who sign in to the console by email.")
 _ROLES = click.Choice([*map(str, Role), "all"])

@@ -10,8 +10,8 @@ import click
 from cli.commands.options import LANGUAGES, json_option
 from cli.commands.output import print_json
 from cli.commands.typed_values import MONTH
-from shared.contracts.billing.statements import GET_STATEMENT, LIST_STATEMENTS
-from shared.contracts.client import BILLING
+from garant.client import BILLING
+from garant.client.billing.statements import GET_STATEMENT, LIST_STATEMENTS
 
 
 @click.command()

@@ -12,10 +12,11 @@ from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_op
 from cli.commands.output import is_interactive, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
-from shared.choices import TERM_MONTHS, V2_TERMS, V2_TERMS_WARNING
-from shared.contracts.billing.imports import GET_WAITING_SUMMARY
-from shared.contracts.billing.seller import GET_CURRENCIES
-from shared.contracts.billing.subscriptions import (
+from garant.choices import TERM_MONTHS, V2_TERMS, V2_TERMS_WARNING
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client.billing.imports import GET_WAITING_SUMMARY
+from garant.client.billing.seller import GET_CURRENCIES
+from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
     CHECK_CHANGE,
@@ -28,7 +29,6 @@ from shared.contracts.billing.subscriptions import (
     WITHDRAW_CANCELLATION,
     SubscriptionResponse,
 )
-from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.terms.plan_names import promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
@@ -280,7 +280,7 @@ def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None
 
 def _print_credits(event: dict[str, Any]) -> None:
     from cli.outages import credit_report  # these load the projections
-    from shared.events.codec import decode_event, encode
+    from garant.events.codec import decode_event, encode
 
     preview = credit_report.try_preview([decode_event(encode(event))])
     if preview is None:

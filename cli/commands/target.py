@@ -26,8 +26,8 @@ from cli.commands.target_options import (
 )
 from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
-from shared.contracts.client import STATUS
-from shared.contracts.status.targets import (
+from garant.client import STATUS
+from garant.client.status.targets import (
     ADD_TARGET,
     BEGIN_TRIAL,
     CHANGE_TARGET,
@@ -41,8 +41,8 @@ from shared.contracts.status.targets import (
     TargetDetailsResponse,
     TargetResponse,
 )
-from shared.errors import OperatorError
-from shared.time import MINUTE, parse_instant
+from garant.errors import OperatorError
+from garant.time import MINUTE, parse_instant
 
 app = click.Group(help="Add, see and check targets; announce maintenance, correct downtime.")
 

@@ -10,11 +10,11 @@ from typing import Any, TypeVar
 import click
 
 from cli.commands.typed_values import SECONDS, TypedValue
-from shared.contracts.reading import takes_json
-from shared.contracts.status.checks import ProbeCheck
-from shared.errors import OperatorError
+from garant.client.reading import takes_json
+from garant.client.status.checks import CheckResponse
+from garant.errors import OperatorError
+from garant.time import SECOND
 from shared.targets.check_options import COMMON_OPTIONS, read_certificates, split_header
-from shared.time import SECOND
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -142,7 +142,7 @@ def apply_options(checks: list[dict[str, Any]], settings: dict[str, Any], unset:
 
 
 @takes_json
-def describe_options(check: ProbeCheck) -> str:
+def describe_options(check: CheckResponse) -> str:
     """The options of a check in one line, including those that only a newer service knows."""
     words = [f"path {check.path}"] if check.path else []
     options = dict(check.options or {})

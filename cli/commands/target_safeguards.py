@@ -10,11 +10,11 @@ import click
 from click.core import ParameterSource
 
 from cli.commands.output import is_interactive, one_line, print_table
-from shared.contracts.billing.subscriptions import LIST_DEPENDENTS
-from shared.contracts.client import BILLING, STATUS, RequestRefused
-from shared.contracts.status.targets import GET_MEASURING
-from shared.errors import OperatorError
-from shared.security.tokens import TokenMissing
+from garant.client import BILLING, STATUS, RequestRefused
+from garant.client.billing.subscriptions import LIST_DEPENDENTS
+from garant.client.status.targets import GET_MEASURING
+from garant.client.tokens import TokenMissing
+from garant.errors import OperatorError
 from shared.user_input.errors import UnreadableValue
 
 _NAMED_MOST = 1_000

@@ -11,18 +11,14 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import is_interactive, print_fields, print_json, print_table
-from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
-from shared.contracts.status.terms import (
-    LIST_TERMS,
-    PUBLISH_TERMS,
-    TermsResponse,
-)
-from shared.errors import OperatorError
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
+from garant.errors import OperatorError
 from shared.profile.reader import KnownProfile
 
 if TYPE_CHECKING:
-    from shared.events import TermsPublished
-    from shared.terms.model import Terms
+    from garant.events import TermsPublished
+    from garant.terms import Terms
     from shared.user_input.holiday_lines import Holiday
 
 Value = TypeVar("Value")
@@ -104,8 +100,8 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
     """Print the terms in force, or a VERSION, as a file to edit."""
     import msgspec
 
-    from shared.events import terms_event
-    from shared.terms.model import Terms
+    from garant.events import terms_event
+    from garant.terms import Terms
     from shared.user_input.terms_values import read_day
 
     first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
@@ -135,7 +131,7 @@ def print_holidays(region: str, years: str | None) -> None:
 
     REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
     """
-    from shared.terms.model import BUILT_IN
+    from garant.terms import BUILT_IN
     from shared.user_input.holiday_lines import format_holiday
 
     for holiday, name in _list_holidays(region, years, _today(BUILT_IN.zone), "REGION"):
@@ -143,7 +139,7 @@ def print_holidays(region: str, years: str | None) -> None:
 
 
 def _dated_draft(terms: Terms, first_day: date) -> TermsPublished:
-    from shared.events import terms_event
+    from garant.events import terms_event
 
     try:
         return terms_event(str(first_day), first_day, first_day > _today(terms.zone), terms)
@@ -166,8 +162,8 @@ def _list_holidays(
     typed: str, typed_years: str | None, first_day: date, option: str = "--holidays"
 ) -> list[tuple[Holiday, str]]:
     """Also says, on standard error, which region and years it has understood."""
+    from garant.terms import BUILT_IN, BUILT_IN_SUPPORT
     from shared.terms.drafts import public_holidays
-    from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT
 
     home = KnownProfile(SUPPORT.call).read().country or "CH"
     region = _read_option(option, lambda text: public_holidays.read_region(text, home), typed)

@@ -8,12 +8,12 @@ from typing import Any
 from msgspec import UNSET
 
 from cli.commands.output import one_line
-from shared.events import TermsPublished, TermsPublishedV2
+from garant.events import TermsPublished, TermsPublishedV2
+from garant.terms import Interval
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.preview import HolidayChange, Preview, Row
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import field_at
-from shared.terms.model import Interval
 from shared.user_input.yaml_document import Document, find_line, format_path
 
 _NAMED_MOST = 20

@@ -18,11 +18,11 @@ from cli.commands.options import SEVERITIES, account_option, at_option, json_opt
 from cli.commands.output import format_time, one_line, print_json, print_table, print_text
 from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
 from cli.commands.worklist import format_resolution, format_sla_status, format_worklist
-from shared.contracts.client import SUPPORT, RequestRefused
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.support.inbox import MessageWithFiles
-from shared.contracts.support.outbox import EmailWithText
-from shared.contracts.support.tickets import (
+from garant.client import SUPPORT, RequestRefused
+from garant.client.endpoint import Endpoint
+from garant.client.support.inbox import MessageWithFiles
+from garant.client.support.outbox import EmailWithText
+from garant.client.support.tickets import (
     ADD_NOTE,
     CHANGE_SEVERITY,
     CHANGE_STATUS,
@@ -40,7 +40,7 @@ from shared.contracts.support.tickets import (
     Ticket,
     TicketDetails,
 )
-from shared.contracts.support.worklist import GET_WORKLIST, Worklist
+from garant.client.support.worklist import GET_WORKLIST, Worklist
 
 app = click.Group(help="View, reply to, classify and close tickets; log time.")
 

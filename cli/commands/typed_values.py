@@ -14,8 +14,8 @@ from typing import Any
 
 import click
 
-from shared.errors import OperatorError
-from shared.time import MINUTE, SECOND, format_instant, parse_instant
+from garant.errors import OperatorError
+from garant.time import MINUTE, SECOND, format_instant, parse_instant
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 
 _ZONE_SETTING = "GARANT_CONSOLE_ZONE"
@@ -37,7 +37,7 @@ class TypedValue(click.ParamType[Any]):
 
 
 def _read_amount(text: str) -> str:
-    from shared.money import format_amount
+    from garant.money import format_amount
     from shared.user_input.numbers import read_amount
 
     return format_amount(read_amount(text))

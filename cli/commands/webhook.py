@@ -7,9 +7,8 @@ import click
 from cli.commands.options import LANGUAGES, json_option, key_option
 from cli.commands.output import print_fields, print_json, print_table
 from cli.commands.typed_values import URL
-from shared.alerts.kinds import parse_kinds
-from shared.contracts.client import STATUS
-from shared.contracts.status.webhooks import (
+from garant.client import STATUS
+from garant.client.status.webhooks import (
     ADD_WEBHOOK,
     GET_WEBHOOK,
     LIST_WEBHOOKS,
@@ -17,7 +16,8 @@ from shared.contracts.status.webhooks import (
     TEST_WEBHOOK,
     WebhookResponse,
 )
-from shared.errors import OperatorError
+from garant.errors import OperatorError
+from shared.alerts.kinds import parse_kinds
 
 app = click.Group(help="Post the status page's announcements, and alerts for staff, to other systems.")
 

@@ -9,10 +9,10 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.commands.output import format_time, one_line
-from shared.contracts.reading import takes_json
-from shared.contracts.support.contacts import RemainingQuota
-from shared.contracts.support.tickets import Ticket
-from shared.contracts.support.worklist import Worklist
+from garant.client.reading import takes_json
+from garant.client.support.contacts import RemainingQuota
+from garant.client.support.tickets import Ticket
+from garant.client.support.worklist import Worklist
 from shared.locales.durations import format_distance, format_minutes
 
 _STYLES = {"overdue": "bold red", "missed": "bold red", "at-risk": "bold yellow"}

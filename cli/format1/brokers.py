@@ -13,8 +13,8 @@ from cli.format1.old_topics import NotConverted, OldKafka
 from cli.local.find_broker import connect_kafka
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
+from garant.time import DAY
 from shared.settings import KafkaSettings
-from shared.time import DAY
 
 _DELETE_NOTHING = {"log.initial.task.delay.ms": str(365 * DAY)}
 """Or the broker could delete expired probe results while they are read."""

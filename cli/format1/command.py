@@ -22,8 +22,8 @@ from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.format1.upgrade import Outcome, Plan
 from cli.format1.upgrade import upgrade as run_upgrade
+from garant.home import home_folder
 from shared.runtime.checkout import link_docs
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 
 _SUCCESSORS = {"billing": "billing", "support": "support", "notify": "support", "status": "status"}

@@ -23,6 +23,9 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import HISTORY, Report
 from cli.audit.checks.published_changes import read_changes
 from cli.format1.converted_history import ConvertedHistory
+from garant.events import ClockAdvanced, Source
+from garant.events.codec import Undecodable, decode_entry, decode_probe_event, encode
+from garant.events.origin import Origin
 from services.sla.audit.missing_entries import MissingEntry, compare_inputs
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
@@ -30,10 +33,8 @@ from services.sla.runtime.journal_entries import CLOCK_ADVANCED, NewEntry, encod
 from services.sla.runtime.state_store import PIECE_BYTES
 from services.sla.runtime.uptime_publisher import SOURCE
 from services.sla.runtime.uptime_worker import UptimePartition
-from shared.events import ClockAdvanced, Source
-from shared.events.codec import Undecodable, decode_entry, decode_probe_event, encode
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import Origin, event_headers
+from shared.kafka.cloudevents import event_headers
 from shared.runtime.failpoints import failpoint
 from shared.topics import JOURNAL, PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE, Spread, Topic, key_of
 

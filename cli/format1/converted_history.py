@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from cli.archive.record_files import ArchivedRecord
 from cli.format1.events import RENAMED_EVENTS, convert_entry, convert_event
 from cli.format1.old_topics import NotConverted, OldTopics
+from garant.events import EventRejected
+from garant.events.codec import Undecodable, decode_emitted_event, type_of
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
-from shared.events import EventRejected
-from shared.events.codec import Undecodable, decode_emitted_event, type_of
 from shared.topics import CREDITS, DEAD_LETTERS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
 
 _OUTPUTS = (REJECTED, CREDITS, MONTHS, DEADLINES, QUOTA, NOTICES)

@@ -11,8 +11,8 @@ from decimal import Decimal
 import msgspec
 from msgspec import Raw
 
-from shared.events import ReplayLine
-from shared.events.codec import Undecodable, decode_line
+from garant.events import ReplayLine
+from garant.events.codec import Undecodable, decode_line
 
 RENAMED_EVENTS = {
     "RequestOpened": "TicketOpened",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from cli.local.empty.installation import DEMO_PROBES_NAME
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.unconverted import CONVERT
 from shared.security.private_files import create_atomically, write_atomically
 from shared.settings import KAFKA_DEFAULTS_NAME

@@ -8,7 +8,7 @@ from typing import Protocol
 from cli.archive.kafka_records import KafkaPartition
 from cli.archive.record_files import ArchivedRecord
 from cli.archive.write_archive import HISTORY
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.blocking_reader import partition_offsets
 from shared.kafka.topic_admin import open_admin
 from shared.settings import KafkaSettings

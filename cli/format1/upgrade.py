@@ -23,9 +23,9 @@ from cli.format1.new_topics import fill_topics, holds_history, mark_unfinished
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.local.run_state import lock_home, read_run
+from garant.time import format_instant
 from shared.clock import wall_clock
 from shared.runtime.failpoints import failpoint
-from shared.time import format_instant
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE
 
 _LAST_OFFSETS = 100

@@ -5,8 +5,8 @@ from __future__ import annotations
 import click
 
 from cli.local.run_state import read_run
+from garant.home import home_folder
 from shared.kafka.wait import wait_for_broker
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 
 

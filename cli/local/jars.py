@@ -18,7 +18,7 @@ from rich.console import Console
 from rich.progress import track
 
 from cli.local.settings import LocalSettings
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 _MAX_DOWNLOADS = 6
 _MAX_TRIES = 4

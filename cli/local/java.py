@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from zlib import crc32
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 _OPTIONS = (
     "-XX:+UseSerialGC",

@@ -17,7 +17,7 @@ from cli.local.child_process import ends_with_starter, stop_process
 from cli.local.jars import fetch_jars
 from cli.local.java import java_command, record_start
 from cli.local.ports import HOST, accepts, free_port
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.blocking_reader import BrokerUnreachable
 from shared.kafka.wait import wait_for_broker
 from shared.runtime.checkout import DEPLOY_FILES

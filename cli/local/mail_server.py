@@ -18,7 +18,7 @@ from cli.local.jars import fetch_jars
 from cli.local.java import java_command, record_start
 from cli.local.local_kafka import DEPLOY
 from cli.local.ports import HOST, accepts, free_port
-from shared.security.tokens import Token
+from garant.client.tokens import Token
 
 SUPPORT = "support@garant.example"
 STAFF = "staff@garant.example"

@@ -30,9 +30,9 @@ from cli.local.mail_server import (
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
+from garant.errors import OperatorError
 from services.probe.configuration.agents_file import load
 from services.status.site.config import load as load_page
-from shared.errors import OperatorError
 from shared.security.tokens import service_token
 from shared.settings import KafkaSettings
 from shared.user_input.last_good import last_good

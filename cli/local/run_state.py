@@ -10,7 +10,7 @@ from pathlib import Path
 
 from msgspec import DecodeError, Struct, ValidationError, json
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.security.private_files import make_private_folder
 
 UNFINISHED_RESTORE = "restore-unfinished"

@@ -16,7 +16,7 @@ from rich.console import Console
 from cli.local.child_process import ForkedProcess, ends_with_starter, stop_process
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import Component
-from shared.contracts.client import send_request
+from garant.client import send_request
 from shared.runtime.health import check_port
 from shared.security.private_files import make_private_folder
 

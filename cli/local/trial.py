@@ -17,8 +17,9 @@ from pydantic_settings import SettingsConfigDict
 from cli.local.demo.settings import DemoSettings
 from cli.local.local_kafka import broker_command, broker_properties
 from cli.local.mail_server import CUSTOMER, STAFF, SUPPORT, mail_command, mail_environment
-from shared.errors import OperatorError
-from shared.security.private_files import home_folder, make_private_folder
+from garant.errors import OperatorError
+from garant.home import home_folder
+from shared.security.private_files import make_private_folder
 from shared.settings import Settings
 
 KAFKA_PORT, POSTGRES_PORT = 9092, 5432

@@ -47,13 +47,13 @@ from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
 from cli.server.systemd import report_started
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.contacts import LIST_CONTACTS
-from shared.errors import OperatorError
+from garant.client import SUPPORT
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.errors import OperatorError
+from garant.home import home_folder
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
 from shared.runtime.shared_process import SHARING_SERVICES
-from shared.security.private_files import home_folder
 from shared.settings import LOCAL_KAFKA_PASSWORD, KafkaSettings, local_kafka_login
 from shared.tracing import spans
 

@@ -8,7 +8,7 @@ import click
 
 from cli.outages.options import check_zone, import_options, read_period
 from cli.outages.prometheus import import_prometheus
-from shared.contracts.client import STATUS
+from garant.client import STATUS
 
 app = click.Group(help="Import history from a former monitor.")
 app.add_command(import_prometheus)

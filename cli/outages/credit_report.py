@@ -14,14 +14,14 @@ from msgspec import to_builtins
 from cli.commands.output import one_line
 from cli.local.find_broker import find_kafka
 from cli.local.run_state import read_run
+from garant.client import BILLING
+from garant.errors import OperatorError
+from garant.events import Event
+from garant.home import home_folder
+from garant.money import format_amount
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import CreditChange, CreditPreview, preview_credits
-from shared.contracts.client import BILLING
-from shared.errors import OperatorError
-from shared.events import Event
 from shared.kafka.wait import wait_for_broker
-from shared.money import format_amount
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 
 _COLUMNS = ("customer", "month", "credit", "change", "currency", "before", "after", "")

@@ -13,6 +13,10 @@ import click
 import msgspec
 
 from cli.commands.output import one_line
+from garant.client import STATUS
+from garant.client.status.targets import GET_TARGET, LIST_TARGETS
+from garant.errors import OperatorError
+from garant.events import State, TargetConfigured
 from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.configuration.configured_targets import read_target
 from services.probe.configuration.prometheus import PrometheusLocation
@@ -22,10 +26,6 @@ from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.projections.states.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
-from shared.contracts.client import STATUS
-from shared.contracts.status.targets import GET_TARGET, LIST_TARGETS
-from shared.errors import OperatorError
-from shared.events import State, TargetConfigured
 
 
 def choose_source(configuration: Configuration, location: str | None) -> PrometheusLocation:

@@ -12,6 +12,9 @@ from msgspec.structs import replace
 
 from cli.commands.output import is_interactive, one_line, print_json, print_rows
 from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
+from garant.client import BILLING, STATUS, RequestRefused
+from garant.errors import OperatorError
+from garant.time import DAY, format_instant
 from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.run import (
@@ -21,11 +24,8 @@ from services.sla.audit.outage_import.run import (
     publish_import,
 )
 from services.sla.audit.outage_import.targets import KnownTargets, read_known_targets
-from shared.contracts.client import BILLING, STATUS, RequestRefused
-from shared.errors import OperatorError
 from shared.locales.durations import format_duration
 from shared.runtime import logs
-from shared.time import DAY, format_instant
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
 _KEPT_MOST = 5

@@ -16,7 +16,7 @@ import msgspec
 import yaml
 
 from cli.platform.generated_files import REPOSITORY, write_or_check
-from shared.events import (
+from garant.events import (
     AnyTermsPublished,
     ClockAdvanced,
     JournalEntry,
@@ -24,13 +24,14 @@ from shared.events import (
     TargetEvent,
     TicketEvent,
 )
-from shared.kafka.cloudevents import AUTHOR, DEAD_LETTER_REASON, ORIGIN
+from garant.events.origin import ORIGIN
+from garant.money import Amount
+from garant.terms import Terms
+from garant.time import Instant
+from shared.kafka.cloudevents import AUTHOR, DEAD_LETTER_REASON
 from shared.kafka.permissions import ACCESSES, Access
 from shared.kafka.topic_admin import topic_config
-from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.terms.model import Terms
-from shared.time import Instant
 from shared.topics import DEAD_LETTERS, HOLD_MANY_TARGETS, TOPICS, Spread, Topic
 from shared.tracing.context import TRACEPARENT
 

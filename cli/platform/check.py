@@ -17,6 +17,8 @@ from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_home import check_home_files
 from cli.platform.check_outside import OutsideSystem, configured_systems, try_systems
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
+from garant.errors import OperatorError
+from garant.home import home_folder
 from services.probe.configuration.agents_file import load
 from shared.database import (
     POOL_SIZE,
@@ -32,13 +34,11 @@ from shared.database import (
     refuse_newer,
     wanted_schema,
 )
-from shared.errors import OperatorError
 from shared.kafka.blocking_reader import BrokerUnreachable
 from shared.kafka.permissions import ACCESS, permission_missing
 from shared.kafka.security import SECURITY_GUIDE, UNREACHABLE
 from shared.kafka.topic_admin import describe_layout, layout_problems
 from shared.kafka.wait import wait_for_broker
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 from shared.topics import TOPICS
 from shared.user_input.yaml_text import ConfigurationInvalid

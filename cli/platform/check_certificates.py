@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cli.platform.check_settings import ServiceInputs
+from garant.time import format_instant
 from services.probe.configuration.agents_file import Configuration
 from services.probe.configuration.authorities import list_authorities
 from services.support.email.server_certificates import list_mail_servers
@@ -11,7 +12,6 @@ from shared.clock import wall_clock
 from shared.runtime.diagnosis import Diagnosis
 from shared.security.certificate_sources import CertificateFile, list_common_sources
 from shared.security.certificate_watch import RUNBOOK, read_expiries
-from shared.time import format_instant
 
 
 def diagnose_certificates(inputs: ServiceInputs, no_outside: bool) -> list[Diagnosis]:

@@ -10,12 +10,12 @@ from functools import partial
 from typing import NamedTuple
 
 from cli.platform.check_settings import Secrets, ServiceInputs
+from garant.errors import OperatorError
 from services.billing.settings import BillingSettings
 from services.billing.transfers.connectors.registry import CONNECTORS
 from services.console.settings import ConsoleSettings
 from services.probe.configuration.agents_file import Configuration
 from services.support.settings import SupportSettings
-from shared.errors import OperatorError
 from shared.runtime.diagnosis import Diagnosis
 from shared.tracing.spans import ENDPOINT
 

@@ -13,6 +13,8 @@ from msgspec import Struct, field
 from pydantic import SecretStr
 
 from cli.local.find_broker import find_kafka
+from garant.client.tokens import Token
+from garant.errors import OperatorError
 from services.billing import settings as billing
 from services.billing.tables import BILLING_DATABASE
 from services.console.portal.settings import PortalSettings
@@ -23,9 +25,8 @@ from services.status.site.config import load as load_page
 from services.support import settings as support
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseConfig
-from shared.errors import OperatorError
 from shared.kafka.permissions import user
-from shared.security.tokens import PORTAL_TOKEN, Token
+from shared.security.tokens import PORTAL_TOKEN
 from shared.settings import HomeSettings, KafkaSettings, Settings
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.checkout import CHECKOUT
 
 REPOSITORY = CHECKOUT or Path()

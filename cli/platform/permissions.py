@@ -24,7 +24,7 @@ from msgspec import Struct, structs
 from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.local.find_broker import connect_kafka, find_kafka
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.permissions import ACCESS, Grant, grants, permission_missing, user
 from shared.kafka.security import SECURITY_GUIDE
 from shared.kafka.topic_admin import open_admin

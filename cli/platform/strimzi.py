@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from cli.platform.generated_files import REPOSITORY, write_or_check
 from cli.platform.permissions import group_by_resource
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.permissions import ACCESSES, Access, grants, user
 from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings

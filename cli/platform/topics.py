@@ -13,17 +13,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import click
-from kafka.errors import (
-    ClusterAuthorizationFailedError,
-    KafkaError,
-    TopicAuthorizationFailedError,
-)
+from kafka.errors import ClusterAuthorizationFailedError, KafkaError, TopicAuthorizationFailedError
 from msgspec import Struct, structs
 
 from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.local.find_broker import connect_kafka
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.permissions import permission_missing
 from shared.kafka.security import SECURITY_GUIDE, identity
 from shared.kafka.topic_admin import (

@@ -11,7 +11,7 @@ from pathlib import Path
 import click
 
 from cli.server.system_files import CACHE, HOME, render_files, settings_template
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.settings_file import SETTINGS_FILE, load_settings_file, update_settings_file
 from shared.security.private_files import create_atomically
 from shared.settings import KafkaSettings

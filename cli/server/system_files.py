@@ -10,8 +10,8 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from cli.local.broker_logins import PORTAL_KAFKA_PASSWORD
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
+from garant.errors import OperatorError
 from services.status.public.settings import PublicSettings
-from shared.errors import OperatorError
 from shared.kafka.permissions import user as kafka_user
 from shared.settings import KafkaSettings
 

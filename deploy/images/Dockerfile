@@ -17,6 +17,7 @@ RUN python -m venv /uv && /uv/bin/pip install --no-cache-dir --disable-pip-versi
 WORKDIR /src
 COPY pyproject.toml uv.lock README.md LICENSE ./
 RUN /uv/bin/uv sync --no-default-groups --no-install-project
+COPY garant garant
 COPY shared shared
 COPY cli cli
 COPY services services

@@ -57,7 +57,6 @@ from services.billing.tables import (
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.registry import open_connector
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
-from shared.contracts.support.client import SupportClient
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -78,6 +77,7 @@ from shared.settings import DatabaseSettings, KafkaSettings
 from shared.terms.follower import TermsFollower
 from shared.topics import Topic
 from shared.web.api import add_portal_routes, guarded
+from shared.web.support_client import SupportClient
 
 log = structlog.get_logger()
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from sqlalchemy import Engine
 
+from garant.events import SubscriptionStarted
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.issue import issue_through
 from services.billing.settings import BillingSettings
@@ -18,7 +19,6 @@ from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE
 from shared.clock import fixed_clock
 from shared.database import open_engine
-from shared.events import SubscriptionStarted
 
 
 def open_database(settings: BillingSettings, home: Path) -> Engine:

@@ -14,6 +14,7 @@ from functools import partial
 from msgspec import Struct
 from sqlalchemy import Connection
 
+from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import Figure, LedgerFigures, list_figures, sum_figures
 from services.billing.invoices.credit_notes import is_to_refund
@@ -23,7 +24,6 @@ from services.billing.invoices.write_offs import list_to_write_off
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.tables import Among
 from shared.calendar import local_date
-from shared.time import Instant
 
 
 class Backlog(Struct, frozen=True):

@@ -21,6 +21,9 @@ from aiokafka.errors import KafkaError
 from prometheus_client import Counter
 from sqlalchemy import Engine
 
+from garant.events import MonthClosed
+from garant.events.codec import Undecodable, decode_credit
+from garant.events.origin import Origin
 from services.billing import metrics
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits
@@ -31,10 +34,7 @@ from services.billing.subscriptions.quota_warnings import decode_warning, store_
 from services.billing.tables import MAX_IN_QUERY, positions
 from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
-from shared.events import MonthClosed
-from shared.events.codec import Undecodable, decode_credit
 from shared.kafka.blocking_reader import to_record
-from shared.kafka.cloudevents import Origin
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.topic_reader import Batch, KafkaRecord
 from shared.runtime.failpoints import failpoint

@@ -7,6 +7,10 @@ from datetime import date
 
 from sqlalchemy import Connection
 
+from garant.client.billing.customers import Party
+from garant.client.billing.seller import SWISS_RATES, RateFrom, Seller
+from garant.client.billing.subscriptions import DependentResponse, TargetDependentsResponse
+from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules, rates_for
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.schedule import list_pending_invoices
@@ -14,10 +18,6 @@ from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.subscriptions.target_dependents import list_targets
 from shared.calendar import day_start
-from shared.contracts.billing.customers import Party
-from shared.contracts.billing.seller import SWISS_RATES, RateFrom, Seller
-from shared.contracts.billing.subscriptions import DependentResponse, TargetDependentsResponse
-from shared.time import Instant
 
 SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30_000

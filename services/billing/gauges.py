@@ -9,6 +9,7 @@ from datetime import date
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, func, select, true
 
+from garant.time import Instant, seconds_since
 from services.billing import metrics
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.quarantine import count_quarantined
@@ -20,7 +21,6 @@ from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, Among, is_among
 from services.billing.transfers.store import count_problems
 from shared.calendar import local_date
 from shared.database import read_transaction
-from shared.time import Instant, seconds_since
 
 _entry = ledger_entries.c
 _GRANTED_CREDITS = (

@@ -8,14 +8,14 @@ from functools import lru_cache
 from fastapi import APIRouter
 from sqlalchemy import Connection, Engine
 
+from garant.client.billing.overview import BlockedInvoices, Dependents, Overview, Reason
+from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import NextInvoice, Promises, Summaries, read_summaries
-from shared.contracts.billing.overview import BlockedInvoices, Dependents, Overview, Reason
 from shared.database import Clock, read_transaction
-from shared.time import Instant
 from shared.web.api import Text
 
 _ACCOUNTS_MOST = 10

@@ -15,6 +15,9 @@ from fastapi import APIRouter, Query, Response
 from msgspec.structs import asdict, replace
 from sqlalchemy import Connection, Engine, select
 
+from garant.client.author import CONTACT_PREFIX
+from garant.client.billing.portal import OwnAccount, OwnCredit, OwnCreditRecord, OwnInvoice
+from garant.errors import Conflict, InvalidRequest, NotFound
 from services.billing.credits.api.credits import CreditPath
 from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
@@ -31,17 +34,9 @@ from services.billing.subscriptions.describe import describe_subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_notes, invoices, subscriptions
 from shared.calendar import local_date
-from shared.contracts.billing.portal import (
-    OwnAccount,
-    OwnCredit,
-    OwnCreditRecord,
-    OwnInvoice,
-)
-from shared.contracts.billing.requests.credits import OwnClaim
 from shared.database import Clock, read_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.requests.billing.credits import OwnClaim
 from shared.web.api import AnyId
-from shared.web.author import CONTACT_PREFIX
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 
 

@@ -8,11 +8,11 @@ from babel.numbers import is_currency
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
+from garant.client.tokens import Token
+from garant.money import Amount, parse_amount
 from services.billing.credits.limits import CreditLimits, parse_limits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.transfers.connectors.registry import InvoicedBy
-from shared.money import Amount, parse_amount
-from shared.security.tokens import Token
 from shared.settings import ServiceSettings, ZoneName
 
 

@@ -14,6 +14,11 @@ from weakref import WeakKeyDictionary
 from msgspec import Struct, json
 from sqlalchemy import Connection, Engine
 
+from garant.client.billing.overview import Dependents, ImportedInvoices, Reason
+from garant.client.billing.seller import Seller
+from garant.client.billing.subscriptions import DependentResponse, TargetDependentsResponse
+from garant.money import Amount, format_amount
+from garant.time import Instant
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import NO_SELLER, current_seller
 from services.billing.customers.store import find_accounts_with_address
@@ -26,12 +31,7 @@ from services.billing.subscriptions.store import list_subscription_ids, read_sub
 from services.billing.subscriptions.target_dependents import list_targets
 from services.billing.tables import MAX_IN_QUERY, Among
 from shared.calendar import local_date
-from shared.contracts.billing.overview import Dependents, ImportedInvoices, Reason
-from shared.contracts.billing.seller import Seller
-from shared.contracts.billing.subscriptions import DependentResponse, TargetDependentsResponse
 from shared.database import Clock, read_transaction
-from shared.money import Amount, format_amount
-from shared.time import Instant
 
 Promises = dict[str | None, tuple[int, str]]
 """By target, to how many subscriptions its uptime is promised, and the account of the first."""

@@ -31,17 +31,17 @@ from sqlalchemy import (
     true,
 )
 
+from garant.events.codec import decode_billing_event
+from garant.money import Amount
+from garant.time import Instant
 from shared.activity.store import activity_table
 from shared.database import PUBLISHING_CREDITS, DatabaseConfig
+from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
-from shared.events.codec import decode_billing_event
-from shared.money import Amount
 from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table
-from shared.time import Instant
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
-from shared.web.author import author_column
 
 BILLING_DATABASE = DatabaseConfig(
     "billing",

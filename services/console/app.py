@@ -20,6 +20,8 @@ from prometheus_client import CollectorRegistry
 from starlette.exceptions import HTTPException
 from starlette.middleware.gzip import GZipMiddleware
 
+from garant.client import RequestRefused, ServiceAway
+from garant.client.tokens import TokenMissing
 from services.console.access import email_sign_in
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import ForeignForm, RoleMissing, SignInNeeded
@@ -39,10 +41,9 @@ from services.console.staff.screen import find_screens
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
-from shared.contracts.client import RequestRefused, ServiceAway
 from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
-from shared.security.tokens import TokenMissing, service_token
+from shared.security.tokens import service_token
 from shared.settings import KafkaSettings
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from shared.web.api import add_health

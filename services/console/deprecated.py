@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast
 
+from garant.client import ServiceClient
+from garant.client.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS, LIST_OWN_INVOICES
+from garant.client.endpoint import Endpoint
 from services.console.lookups.budgets import Shape, fetch_budgets
 from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.lists import read_list, read_with_account
 from services.console.screens.terms.controls import CONTROLS
 from services.console.staff.task import call_if_offered
-from shared.contracts.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS, LIST_OWN_INVOICES
-from shared.contracts.client import ServiceClient
-from shared.contracts.endpoint import Endpoint
 
 Row = Mapping[str, Any]
 

@@ -8,11 +8,11 @@ from urllib.parse import urlsplit
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
+from garant.client.tokens import Token
+from garant.errors import OperatorError
 from services.console.access.people import LOCAL_PEOPLE, Person, Role
-from shared.errors import OperatorError
 from shared.security.ip_addresses import is_loopback_host
 from shared.security.proxies import is_local_url
-from shared.security.tokens import Token
 from shared.settings import Settings, ZoneName, check_web_address
 
 SESSION_KEY = Token("console", "GARANT_CONSOLE_SESSION_KEY")

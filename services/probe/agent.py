@@ -20,6 +20,8 @@ from typing import NamedTuple
 
 import structlog
 
+from garant.events import CheckOutcome
+from garant.time import DAY, SECOND, Instant
 from services.probe.check_runner import CheckRunner, Probe, probes_of, reference_probes
 from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, SlotResults
 from services.probe.checks.tcp import Connect
@@ -29,8 +31,6 @@ from services.probe.prometheus.reader import PrometheusReader
 from services.probe.results.check_notices import CheckNotices
 from services.probe.results.references import FailureReview, judge_round
 from services.probe.schedule import Schedule, SlotClock, max_delay_ms
-from shared.events import CheckOutcome
-from shared.time import DAY, SECOND, Instant
 
 log = structlog.get_logger()
 

@@ -13,6 +13,8 @@ from pathlib import Path
 
 import structlog
 
+from garant.errors import OperatorError
+from garant.events import TargetConfigured
 from services.probe.agent import Agent
 from services.probe.check_runner import probes_of
 from services.probe.checks.icmp import PingNotPermitted, open_socket
@@ -27,8 +29,6 @@ from services.probe.results.outbox import Outbox
 from services.probe.results.publisher import Publisher, encode_record
 from services.probe.results.spool import Spool, has_unconverted_records
 from services.probe.schedule import SlotClock
-from shared.errors import OperatorError
-from shared.events import TargetConfigured
 from shared.runtime.stop_signal import on_stop_signal
 from shared.security.certificate_sources import CertificateSource, list_common_sources
 from shared.security.certificate_watch import watch_certificates

@@ -17,6 +17,7 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
+from garant.time import format_instant
 from services.sla.checkpoints.keeper import keep_checkpoints
 from services.sla.projections.states.state_confirmation import BEGINNING_OF_TIME
 from services.sla.runtime.consumer_group import RulesAwareBroker
@@ -33,7 +34,6 @@ from shared.runtime import health
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.settings import KafkaSettings
-from shared.time import format_instant
 from shared.web.api_wrapper import wrap_api
 
 _IDLE_EVERY_S = 0.25

@@ -63,7 +63,6 @@ from services.status.targets.routes import target_routes
 from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms.api import terms_routes
-from shared.contracts.support.client import SupportClient
 from shared.database import (
     Clock,
     DatabaseUnusable,
@@ -80,6 +79,7 @@ from shared.security.tokens import caller_token, service_token
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
 from shared.web.api import add_portal_routes
+from shared.web.support_client import SupportClient
 
 log = structlog.get_logger()
 

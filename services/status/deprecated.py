@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import BudgetGroup
 from services.status.figures.budget_api import select_groups
-from shared.contracts.status.requests.budgets import BudgetPage
+from shared.requests.status.budgets import BudgetPage
 
 
 def budget_page_select(self: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:

@@ -11,6 +11,8 @@ from collections.abc import Mapping, Sequence
 
 from prometheus_client import Gauge
 
+from garant.client.status.targets import Condition
+from garant.errors import Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import BudgetGroup
 from services.sla.projections.measures.timeline import NEVER, Timeline
@@ -20,8 +22,6 @@ from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
-from shared.contracts.status.targets import Condition
-from shared.errors import Unavailable
 
 Series = Mapping[tuple[str, ...], float]
 """The values of a gauge, by the values of its labels."""

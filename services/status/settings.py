@@ -7,10 +7,10 @@ from pathlib import Path
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
+from garant.client.tokens import Token
+from garant.time import MINUTE
 from shared.database import DatabaseConfig
-from shared.security.tokens import Token
 from shared.settings import ServiceSettings, check_web_address
-from shared.time import MINUTE
 
 TOKEN = Token("status", "GARANT_STATUS_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_STATUS_SUPPORT_TOKEN")

@@ -24,9 +24,9 @@ from sqlalchemy import (
 )
 
 from shared.activity.store import activity_table
+from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.profile.brand_store import BrandStore
-from shared.web.author import author_column
 
 metadata = MetaData()
 BRANDS = BrandStore(metadata)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from fastapi import FastAPI
 from sqlalchemy import Engine
 
+from garant.client.support.profile import MAX_LOGO_BYTES
 from services.support import metrics
 from services.support.contacts.api import contact_import_routes, contact_routes
 from services.support.email.sending.api import outbox_routes
@@ -32,7 +33,6 @@ from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
 from shared.activity.api import log_activity
 from shared.clock import Clock
-from shared.contracts.support.profile import MAX_LOGO_BYTES
 from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
 from shared.web.batch import batch_routes
 from shared.web.limits import MAX_BODY_BYTES

@@ -17,6 +17,7 @@ import structlog
 from aiokafka.errors import KafkaError
 from sqlalchemy import Engine
 
+from garant.errors import OperatorError
 from services.support import metrics
 from services.support.api import build_api
 from services.support.consumer import TOPICS, read_positions, subscribe, wait_for_subscriptions
@@ -48,7 +49,6 @@ from shared.database import (
     write_transaction,
 )
 from shared.database.event_outbox import publish_outbox
-from shared.errors import OperatorError
 from shared.runtime.health import Heartbeat, check_port
 from shared.runtime.metrics import update_lag
 from shared.runtime.service_runner import KafkaConnection, Task, run_service

@@ -10,6 +10,8 @@ from typing import Literal
 
 from sqlalchemy import Engine
 
+from garant import events
+from garant.time import Instant
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
@@ -17,10 +19,8 @@ from services.support.tables import SUPPORT_DATABASE
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.ticket_commands import log_work
 from services.support.tickets.ticket_events import lock_ticket, record_event
-from shared import events
 from shared.clock import fixed_clock
 from shared.database import open_engine, write_transaction
-from shared.time import Instant
 
 
 def open_database(settings: SupportSettings, home: Path) -> Engine:

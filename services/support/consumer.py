@@ -20,6 +20,9 @@ from faststream.kafka import KafkaBroker
 from msgspec import Struct
 from sqlalchemy import Connection, Engine
 
+from garant import events
+from garant.events.codec import Undecodable, decode_emitted_event, decode_event
+from garant.time import Instant, parse_instant, plausible_instant
 from services.support import metrics
 from services.support.notifications.pending_notifications import (
     NotifyingEvent,
@@ -31,17 +34,14 @@ from services.support.subscriptions.early_cancellations import store_missing_sta
 from services.support.subscriptions.store import QuotaEvent, apply_quota_events, apply_subscription_events
 from services.support.tables import activity, positions
 from services.support.tickets.apply_events import DeadlineEvent, apply_deadline_event
-from shared import events
 from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
-from shared.events.codec import Undecodable, decode_emitted_event, decode_event
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.topic_reader import Batch, KafkaRecord
 from shared.runtime.failpoints import failpoint
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
-from shared.time import Instant, parse_instant, plausible_instant
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, Topic
 from shared.tracing import spans
 from shared.tracing.context import Cause, cause_of

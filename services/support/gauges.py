@@ -8,6 +8,9 @@ from typing import get_args
 from prometheus_client import Gauge
 from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
+from garant.client.support.outbox import DeliveryState
+from garant.client.support.rejections import RejectionKind
+from garant.time import Instant, seconds_since
 from services.support import metrics
 from services.support.email.reading.severity import SEVERITIES
 from services.support.email.sending.sending_limits import BULK
@@ -24,10 +27,7 @@ from services.support.tables import (
     rejections,
     tickets,
 )
-from shared.contracts.support.outbox import DeliveryState
-from shared.contracts.support.rejections import RejectionKind
 from shared.database import read_transaction
-from shared.time import Instant, seconds_since
 
 
 def update_gauges(engine: Engine, now: Instant, limits: SendingLimits = NO_LIMITS) -> None:

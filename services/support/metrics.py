@@ -6,9 +6,9 @@ from typing import Literal, get_args
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
+from garant.client.support.inbox import MessageState
+from garant.client.support.outbox import DeliveryState
 from services.support.tables import PENDING
-from shared.contracts.support.inbox import MessageState
-from shared.contracts.support.outbox import DeliveryState
 from shared.runtime.metrics import register_process_metrics
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 

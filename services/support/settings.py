@@ -11,16 +11,16 @@ from msgspec.structs import replace
 from pydantic import AfterValidator, BeforeValidator, Field, SecretStr, field_validator, model_validator
 from pydantic_settings import NoDecode, SettingsConfigDict
 
+from garant.client.support.setup import Login
+from garant.client.tokens import Token
+from garant.email_address import InvalidAddress, domain_of, normalize_address
+from garant.events import Severity
 from services.support.mail_servers.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
 from services.support.mail_servers.oauth_grant import access_tokens, login_kind
 from services.support.mail_servers.options import DeliveryOptions, Mailbox, SendingLimits, SmtpRelay, Tls
 from shared.alerts.kinds import parse_kinds
-from shared.contracts.support.setup import Login
-from shared.events import Severity
 from shared.locales.locale import Language
-from shared.security.tokens import Token
 from shared.settings import ServiceSettings, ZoneName, check_web_address
-from shared.user_input.email_address import InvalidAddress, domain_of, normalize_address
 
 
 def _check_address(text: str) -> str:

@@ -28,14 +28,14 @@ from sqlalchemy import (
     text,
 )
 
+from garant.client.support.notifications import State
 from shared.activity.store import activity_table
-from shared.contracts.support.notifications import State
 from shared.database import DatabaseConfig
+from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
 from shared.terms.store import terms_records_table
 from shared.topics import TICKET_EVENTS
-from shared.web.author import author_column
 
 SUPPORT_DATABASE = DatabaseConfig(
     "support",

@@ -8,9 +8,9 @@ from fastapi import APIRouter, FastAPI, Query
 from pydantic import Field
 from sqlalchemy import Engine, Table, select, tuple_
 
+from garant.client.activity import Activity
+from garant.client.support.fields import RequestTime
 from shared.activity.requests import record_requests
-from shared.contracts.activity import Activity
-from shared.contracts.support.fields import RequestTime
 from shared.database import Clock, read_transaction
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById

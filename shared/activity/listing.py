@@ -6,14 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
 from functools import cache
 
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client.activity import LIST_ACTIVITY, Activity
+from garant.client.author import escape_author
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTION_EVENTS
+from garant.client.tokens import TokenMissing
+from garant.time import FIRST_YEAR, LAST_YEAR, format_instant
 from shared.calendar import day_start
-from shared.contracts.activity import LIST_ACTIVITY, Activity
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTION_EVENTS
-from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.locales.locale import Language, read_translations
-from shared.security.tokens import TokenMissing
-from shared.time import FIRST_YEAR, LAST_YEAR, format_instant
-from shared.web.author import escape_author
 
 _TIMEOUT_S = 10.0
 

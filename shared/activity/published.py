@@ -7,12 +7,12 @@ from typing import Any
 
 from msgspec.structs import asdict
 
+from garant.events.codec import Undecodable, decode_event
+from garant.time import plausible_instant
 from shared.activity.actions import ACTIONS
 from shared.activity.store import activity_row
-from shared.events.codec import Undecodable, decode_event
 from shared.kafka.cloudevents import PUBLISH_SOURCE, author_of
 from shared.kafka.topic_reader import KafkaRecord
-from shared.time import plausible_instant
 
 
 def find_published(records: Iterable[KafkaRecord]) -> Iterator[dict[str, Any]]:

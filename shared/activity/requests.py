@@ -18,12 +18,12 @@ from sqlalchemy.exc import SQLAlchemyError
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from garant.client.author import CONTACT_PREFIX
 from shared.activity.actions import ACTIONS, id_field
 from shared.activity.store import activity_row
 from shared.database import Clock, insert_missing, write_transaction
 from shared.terms.credit_periods import split_credit_id
 from shared.web.api import PORTAL_PREFIX
-from shared.web.author import CONTACT_PREFIX
 
 log = structlog.get_logger()
 

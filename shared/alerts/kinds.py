@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Literal, get_args
+from typing import get_args
 
-AlertKind = Literal["target", "ticket", "budget", "outage"]
+from garant.choices import AlertKind
+
 ALERT_KINDS: tuple[AlertKind, ...] = get_args(AlertKind)
 
 

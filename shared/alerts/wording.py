@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from shared.contracts.support.staff_alerts import (
+from garant.client.support.staff_alerts import (
     SETTLED_MINUTES,
     AlertedTarget,
     AlertedTicket,
@@ -23,12 +23,12 @@ from shared.contracts.support.staff_alerts import (
     TrialAlert,
     UrgentTickets,
 )
+from garant.money import format_amount
+from garant.time import MINUTE
 from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language, Locale, read_translations
-from shared.money import format_amount
 from shared.terms.wording.locale import terms_locale
-from shared.time import MINUTE
 
 _IN_TITLE = 3
 _CHECKS_MOST = 4

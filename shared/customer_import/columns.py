@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.contracts.billing.customers import CUSTOMER_FIELDS
+from garant.client.billing.customers import CUSTOMER_FIELDS
 
 
 def _words(text: str) -> tuple[str, ...]:

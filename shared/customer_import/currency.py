@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec import structs
 
-from shared.contracts.client import ServiceClient
+from garant.client import ServiceClient
 from shared.customer_import.findings import finding
 from shared.customer_import.known_subscriptions import fetch_known, match_known
 from shared.customer_import.sheet import Sheet, SheetRow

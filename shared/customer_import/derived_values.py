@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from datetime import date
 from typing import Any
 
-from shared.choices import TERM_MONTHS
+from garant.choices import TERM_MONTHS
+from garant.events.subscriptions import MAX_PRICE
+from garant.money import format_amount, parse_amount
 from shared.customer_import.findings import Finding, finding
-from shared.events.subscriptions import MAX_PRICE
-from shared.money import format_amount, parse_amount
 
 _DAYS_A_MONTH = 365.25 / 12
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.choices import V2_TERMS_WARNING
+from garant.choices import V2_TERMS_WARNING
 
 MESSAGES = {
     # Why a file is refused

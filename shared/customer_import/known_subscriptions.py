@@ -6,8 +6,8 @@ from collections import defaultdict
 
 from msgspec import structs
 
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
-from shared.contracts.client import ServiceClient
+from garant.client import ServiceClient
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
 from shared.customer_import.findings import finding
 from shared.customer_import.sheet import SheetRow
 

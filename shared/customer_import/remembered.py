@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from shared.contracts.billing.imports import GET_IMPORT_SETTINGS
-from shared.contracts.client import RequestRefused, ServiceClient
+from garant.client import RequestRefused, ServiceClient
+from garant.client.billing.imports import GET_IMPORT_SETTINGS
 from shared.customer_import.sheet import SheetOptions
 
 

@@ -10,10 +10,10 @@ from typing import Literal
 
 from msgspec import Struct, json
 
+from garant.decoding import decoded_in_threads
+from garant.events import SubscriptionEvent
+from garant.money import format_amount, parse_amount
 from shared.customer_import.findings import Finding
-from shared.decoding import decoded_in_threads
-from shared.events import SubscriptionEvent
-from shared.money import format_amount, parse_amount
 
 EmailKind = Literal["invoice", "terms", "quota"]
 InvoiceState = Literal["due", "waiting", "approval", "blocked", "later"]

@@ -12,28 +12,28 @@ from typing import NamedTuple, TypeVar, cast
 
 from msgspec import convert
 
-from shared.contracts.billing.imports import (
+from garant.client import RequestRefused, ServiceAway, ServiceClient
+from garant.client.billing.imports import (
     APPLY_IMPORT,
     CHECK_IMPORT,
     FINISH_HANDOVER,
     PREVIEW_IMPORT,
     CheckedResponse,
 )
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
-from shared.contracts.client import RequestRefused, ServiceAway, ServiceClient
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.status.targets import LIST_TARGETS
-from shared.contracts.support.contacts import IMPORT_CONTACTS
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
+from garant.client.endpoint import Endpoint
+from garant.client.status.targets import LIST_TARGETS
+from garant.client.support.contacts import IMPORT_CONTACTS
+from garant.client.tokens import TokenMissing
+from garant.errors import OperatorError
+from garant.events import SubscriptionEvent
+from garant.events.codec import decode_event
 from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.known_subscriptions import match_subscriptions
 from shared.customer_import.report import Change, EmailKind, PlannedEmail, PlannedInvoice, Report, RowResult
 from shared.customer_import.sheet import Sheet
 from shared.customer_import.targets import FoundTargets, find_targets
-from shared.errors import OperatorError
-from shared.events import SubscriptionEvent
-from shared.events.codec import decode_event
-from shared.security.tokens import TokenMissing
 from shared.targets.names import TargetNames
 
 Progress = Callable[[int, int], None]

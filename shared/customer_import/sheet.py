@@ -11,7 +11,9 @@ from typing import Any
 
 from msgspec import Struct, structs
 
-from shared.contracts.fields import ID
+from garant.client.fields import ID
+from garant.events.subscriptions import MAX_PLAN, MAX_PRICE
+from garant.money import format_amount, parse_amount
 from shared.customer_import.columns import (
     DATE_COLUMNS,
     DEPLOYMENTS,
@@ -25,8 +27,6 @@ from shared.customer_import.columns import (
 from shared.customer_import.derived_values import derive_end, derive_price, derive_start, derive_term
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.mapping import CONTRACT_LENGTH, SheetColumns
-from shared.events.subscriptions import MAX_PLAN, MAX_PRICE
-from shared.money import format_amount, parse_amount
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import DateOrder, find_date_order, read_date, read_local_date

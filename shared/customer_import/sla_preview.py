@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterator, Sequence
 
 from msgspec import structs
 
-from shared.contracts.client import ServiceClient
-from shared.contracts.support.contacts import LIST_CONTACTS
+from garant.client import ServiceClient
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.events import QuotaWarned, SubscriptionCancelled
 from shared.customer_import.findings import finding
 from shared.customer_import.report import PlannedEmail, Report
-from shared.events import QuotaWarned, SubscriptionCancelled
 
 
 def add_sla_preview(

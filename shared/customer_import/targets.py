@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from garant.events import MAX_TARGETS
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.sheet import describe_error, read_id
-from shared.events import MAX_TARGETS
 from shared.targets.names import TargetNames
 from shared.user_input.errors import UnreadableValue
 

@@ -5,13 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from msgspec import Struct
-from sqlalchemy import (
-    URL,
-    make_url,
-)
+from sqlalchemy import URL, make_url
 from sqlalchemy.exc import ArgumentError
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 
 class DatabaseConfig(Struct, frozen=True):

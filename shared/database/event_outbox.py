@@ -20,11 +20,12 @@ from msgspec import Struct
 from prometheus_client import Counter
 from sqlalchemy import Connection, Engine, Executable, Table, func, null, select, update
 
+from garant.events import BillingEvent, Event
+from garant.events.codec import decode_event, encode
+from garant.events.origin import Origin
 from shared.database import PUBLISHING, Clock, WriteWatch, insert_all, next_numbers
 from shared.database.leader_election import leadership
-from shared.events import BillingEvent, Event
-from shared.events.codec import decode_event, encode
-from shared.kafka.cloudevents import Origin, event_headers
+from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import OutgoingRecord, append_records, count_partitions, partition_of
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error
 from shared.runtime.failpoints import failpoint

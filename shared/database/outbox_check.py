@@ -13,11 +13,13 @@ import structlog
 from msgspec import Struct
 from sqlalchemy import Engine, select
 
+from garant.errors import OperatorError
+from garant.events import BillingEvent, Event
+from garant.events.codec import Undecodable
+from garant.events.origin import ORIGIN, parse_origin
+from garant.time import DAY, parse_instant
 from shared.database import Clock, read_transaction
 from shared.database.event_outbox import EventOutbox
-from shared.errors import OperatorError
-from shared.events import BillingEvent, Event
-from shared.events.codec import Undecodable
 from shared.kafka.blocking_reader import (
     BrokerUnreachable,
     OffsetLookup,
@@ -25,10 +27,8 @@ from shared.kafka.blocking_reader import (
     open_reader,
     read_topic,
 )
-from shared.kafka.cloudevents import ORIGIN, parse_origin
 from shared.kafka.open_transactions import find_open_transactions
 from shared.settings import KafkaSettings
-from shared.time import DAY, parse_instant
 from shared.topics import Topic
 
 log = structlog.get_logger()

@@ -11,9 +11,9 @@ from fractions import Fraction
 from msgspec import Struct, ValidationError, convert
 from msgspec.structs import replace
 
-from shared.events import Credit
-from shared.money import round_half_up
-from shared.terms.model import Terms, Tiers
+from garant.events import Credit
+from garant.money import round_half_up
+from garant.terms import Terms, Tiers
 from shared.terms.rules import pays_even_if_met, reaches_uptime, tiers_above
 
 

@@ -6,11 +6,11 @@ from datetime import date
 from functools import cache
 from typing import NamedTuple
 
+from garant.client.status.late_facts import FieldChange, LateFact
+from garant.money import format_amount
 from shared.calendar import local_date
-from shared.contracts.status.late_facts import FieldChange, LateFact
 from shared.locales.durations import format_duration, format_minutes_nowrap, nowrap
 from shared.locales.locale import Language, Locale, read_translations
-from shared.money import format_amount
 from shared.terms.credit_periods import split_credit_id
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from shared.contracts.status.account_month import SeverityChange, TerminationRight, TicketChanges, ZeroCredit
+from garant.client.status.account_month import SeverityChange, TerminationRight, TicketChanges, ZeroCredit
+from garant.time import parse_instant
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Language, Locale
 from shared.terms.credit_periods import is_quarter, period_dates
-from shared.time import parse_instant
 
 
 def name_period(period: str, locale: Locale) -> str:

@@ -7,9 +7,9 @@ import io
 from collections.abc import Iterator, Mapping
 from typing import get_args
 
-from shared.choices import Severity
-from shared.contracts.reading import takes_json
-from shared.contracts.status.report import MonthReport, Report, ReportFigures, ReportResponses
+from garant.choices import Severity
+from garant.client.reading import takes_json
+from garant.client.status.report import MonthReport, Report, ReportFigures, ReportResponses
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}

@@ -21,7 +21,7 @@ from kafka.future import Future
 from kafka.protocol.offset import OffsetRequest
 from kafka.structs import OffsetAndTimestamp
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error, permission_missing
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_reader import (

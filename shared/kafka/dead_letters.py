@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from garant.events.origin import Origin
+from garant.time import plausible_instant
 from shared.kafka import cloudevents
 from shared.kafka.publish import MAX_EVENT_BYTES, send_record
 from shared.kafka.topic_reader import KafkaRecord
 from shared.settings import KafkaSettings
-from shared.time import plausible_instant
 from shared.topics import DEAD_LETTERS
 from shared.tracing import spans
 from shared.tracing.context import add_trace_header, cause_of
@@ -31,7 +32,7 @@ async def send_to_dead_letters(
 ) -> None:
     """Publishes a record that cannot be read on dead.letters: its bytes as they are (at most
     MAX_EVENT_BYTES), where it came from, and the reason."""
-    origin = cloudevents.Origin(source_topic, record.partition, record.offset)
+    origin = Origin(source_topic, record.partition, record.offset)
     data = (record.value or b"")[:MAX_EVENT_BYTES]
     headers = cloudevents.event_headers(
         data,

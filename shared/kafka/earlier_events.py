@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from math import inf
 
-from shared.events import SubscriptionEvent
-from shared.events.codec import Undecodable, decode_event
+from garant.events import SubscriptionEvent
+from garant.events.codec import Undecodable, decode_event
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 
 class SecretUnusable(OperatorError):

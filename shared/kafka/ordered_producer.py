@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from aiokafka.partitioner import murmur2
 from msgspec import Struct, structs
 
-from shared.events import MAX_RESULTS, ProbeResults, TargetsObserved
+from garant.events import MAX_RESULTS, ProbeResults, TargetsObserved
 from shared.runtime.failpoints import failpoint
 
 if TYPE_CHECKING:

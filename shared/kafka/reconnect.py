@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from aiokafka.errors import KafkaError
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.permissions import explain_error
 from shared.settings import KafkaSettings
 

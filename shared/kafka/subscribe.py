@@ -11,14 +11,10 @@ from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import ConsumerStoppedError
 from aiokafka.errors import KafkaError as ClientError
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.idle_fetches import LONG_WAIT_MS, lengthen_idle_fetches
 from shared.kafka.permissions import PERMISSION_ERRORS
-from shared.kafka.topic_reader import (
-    READER_OPTIONS,
-    Batch,
-    TopicReader,
-)
+from shared.kafka.topic_reader import READER_OPTIONS, Batch, TopicReader
 from shared.settings import KafkaSettings
 
 if TYPE_CHECKING:  # half a second, which commands can do without

@@ -19,14 +19,14 @@ from kafka.errors import (
 )
 from msgspec import Struct
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
+from garant.time import DAY
 from shared.kafka.permissions import Access
 from shared.kafka.security import SECURITY_GUIDE, blocking_arguments, identity
 from shared.kafka.topic_policy import fit_to_policy
 from shared.locales.plurals import plural
 from shared.runtime.unconverted import describe_unconverted_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY
 from shared.topics import MAX_RECORD_BYTES, TOPICS, Topic
 
 SEGMENT_BYTES = 50 * 1024 * 1024

@@ -9,7 +9,7 @@ from typing import Any
 from kafka.admin import NewTopic
 from kafka.errors import InvalidConfigurationError, InvalidRequestError, KafkaError, PolicyViolationError
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 MANAGED_GUIDE = "docs/reference/kafka.md says what providers allow"
 POLICY_ERRORS = (PolicyViolationError, InvalidConfigurationError, InvalidRequestError)

@@ -19,7 +19,7 @@ from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import NoOffsetForPartitionError, OffsetOutOfRangeError
 from aiokafka.structs import ConsumerRecord
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.header_names import tolerate_header_names
 from shared.kafka.idle_fetches import LONG_WAIT_MS, lengthen_idle_fetches
 from shared.kafka.permissions import PERMISSION_ERRORS

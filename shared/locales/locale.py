@@ -19,12 +19,12 @@ from typing import Any, Literal
 
 from markupsafe import Markup
 
+from garant.choices import LANGUAGES as LANGUAGES
+from garant.choices import Language as Language
+from garant.money import has_minor_unit
+from garant.time import DAY, HOUR, MINUTE, SECOND
 from shared.calendar import local_date, zone
-from shared.choices import LANGUAGES as LANGUAGES
-from shared.choices import Language as Language
 from shared.locales.durations import format_duration, nowrap
-from shared.money import has_minor_unit
-from shared.time import DAY, HOUR, MINUTE, SECOND
 
 _HARD_BLANK = "\u00a0"
 _ITALIAN_ARTICLE = re.compile(

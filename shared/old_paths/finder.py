@@ -22,6 +22,8 @@ _IN_MOVED_PACKAGES = {
 def install() -> None:
     # Ahead of Python's own finder, which would load the modules of a moved package a second time.
     sys.meta_path.insert(0, _Finder())
+    for name in sys.modules.keys() & {*NAMES, *METHODS}:  # `garant` does not import this package
+        _add_old_names(sys.modules[name])
 
 
 class _Finder:
@@ -48,10 +50,14 @@ class _WithOldNames(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         if self.path:
             super().exec_module(module)
-        module.__class__ = _ModuleWithOldNames
-        for method, function in METHODS.get(self.name, {}).items():
-            owner, _, name = method.partition(".")
-            setattr(getattr(module, owner), name, _OldMethod(function))
+        _add_old_names(module)
+
+
+def _add_old_names(module: ModuleType) -> None:
+    module.__class__ = _ModuleWithOldNames
+    for method, function in METHODS.get(module.__name__, {}).items():
+        owner, _, name = method.partition(".")
+        setattr(getattr(module, owner), name, _OldMethod(function))
 
 
 class _ModuleWithOldNames(ModuleType):
@@ -60,7 +66,7 @@ class _ModuleWithOldNames(ModuleType):
             value = super().__getattribute__(name)
         except AttributeError:
             value = _find_name(self, name)
-        if isinstance(value, type) and not self.__name__.startswith("shared.contracts."):
+        if isinstance(value, type) and not self.__name__.startswith(("garant.", "shared.requests.")):
             return _as_released(value)
         return value
 
@@ -70,7 +76,7 @@ class _ModuleWithOldNames(ModuleType):
 
 def _as_released(kind: type) -> Any:
     """An `Answer` was a `BaseModel` at its old path, and FastAPI takes only those as bodies."""
-    answers = sys.modules.get("shared.contracts.answer")
+    answers = sys.modules.get("garant.client.answer")
     return answers.pydantic_model(kind) if answers and issubclass(kind, answers.Answer) else kind
 
 

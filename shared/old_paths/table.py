@@ -296,7 +296,7 @@ MODULES = {
     "services.status.text_watcher": "services.status.site.text_watcher",
     "services.status.topic_follower": "services.status.history.topic_follower",
     "services.support.accepted_terms": "services.support.subscriptions.accepted_terms",
-    "services.support.api_fields": "shared.contracts.support.fields",
+    "services.support.api_fields": "garant.client.support.fields",
     "services.support.backlog": "services.support.inbox.backlog",
     "services.support.backlog.api": "services.support.inbox.backlog.api",
     "services.support.backlog.choose_emails": "services.support.inbox.backlog.choose_emails",
@@ -382,22 +382,126 @@ MODULES = {
     "services.support.zammad.diagnosis": "services.support.help_desks.zammad.diagnosis",
     "services.support.zammad.payload": "services.support.help_desks.zammad.payload",
     "services.support.zammad.webhook": "services.support.help_desks.zammad.api",
-    "shared.api_client": "shared.contracts.client",
+    "shared.api_client": "garant.client",
     "shared.api_document": "shared.web.api_document",
     "shared.api_wrapper": "shared.web.api_wrapper",
-    "shared.author": "shared.web.author",
+    "shared.author": "garant.client.author",
     "shared.check_options": "shared.targets.check_options",
     "shared.checkout": "shared.runtime.checkout",
+    "shared.choices": "garant.choices",
     "shared.cloudevents": "shared.kafka.cloudevents",
-    "shared.codec": "shared.events.codec",
+    "shared.codec": "garant.events.codec",
     "shared.consumer_offsets": "shared.database.consumer_offsets",
     "shared.consumer_stop": "shared.kafka.consumer_stop",
+    "shared.contracts": "garant.client",
+    "shared.contracts.activity": "garant.client.activity",
+    "shared.contracts.answer": "garant.client.answer",
+    "shared.contracts.batch": "garant.client.batch",
+    "shared.contracts.billing": "garant.client.billing",
+    "shared.contracts.billing.credits": "garant.client.billing.credits",
+    "shared.contracts.billing.customer_emails": "garant.client.billing.customer_emails",
+    "shared.contracts.billing.customers": "garant.client.billing.customers",
+    "shared.contracts.billing.imports": "garant.client.billing.imports",
+    "shared.contracts.billing.invoices": "garant.client.billing.invoices",
+    "shared.contracts.billing.overview": "garant.client.billing.overview",
+    "shared.contracts.billing.portal": "garant.client.billing.portal",
+    "shared.contracts.billing.requests": "shared.requests.billing",
+    "shared.contracts.billing.requests.credits": "shared.requests.billing.credits",
+    "shared.contracts.billing.requests.customer_emails": "shared.requests.billing.customer_emails",
+    "shared.contracts.billing.requests.customers": "shared.requests.billing.customers",
+    "shared.contracts.billing.requests.fields": "shared.requests.billing.fields",
+    "shared.contracts.billing.requests.imports": "shared.requests.billing.imports",
+    "shared.contracts.billing.requests.invoices": "shared.requests.billing.invoices",
+    "shared.contracts.billing.requests.stripe_sync": "shared.requests.billing.stripe_sync",
+    "shared.contracts.billing.requests.subscriptions": "shared.requests.billing.subscriptions",
+    "shared.contracts.billing.seller": "garant.client.billing.seller",
+    "shared.contracts.billing.statements": "garant.client.billing.statements",
+    "shared.contracts.billing.stripe_sync": "garant.client.billing.stripe_sync",
+    "shared.contracts.billing.subscriptions": "garant.client.billing.subscriptions",
+    "shared.contracts.billing.transfers": "garant.client.billing.transfers",
+    "shared.contracts.client": "garant.client",
+    "shared.contracts.endpoint": "garant.client.endpoint",
+    "shared.contracts.fields": "garant.client.fields",
+    "shared.contracts.reading": "garant.client.reading",
+    "shared.contracts.request_body": "shared.requests.request_body",
+    "shared.contracts.sla": "garant.client.sla",
+    "shared.contracts.status": "garant.client.status",
+    "shared.contracts.status.account_month": "garant.client.status.account_month",
+    "shared.contracts.status.alerts": "garant.client.status.alerts",
+    "shared.contracts.status.budgets": "garant.client.status.budgets",
+    "shared.contracts.status.checks": "garant.client.status.checks",
+    "shared.contracts.status.evidence": "garant.client.status.evidence",
+    "shared.contracts.status.figures": "garant.client.status.figures",
+    "shared.contracts.status.incidents": "garant.client.status.incidents",
+    "shared.contracts.status.late_facts": "garant.client.status.late_facts",
+    "shared.contracts.status.maintenance": "garant.client.status.maintenance",
+    "shared.contracts.status.monthly_list": "garant.client.status.monthly_list",
+    "shared.contracts.status.page": "garant.client.status.page",
+    "shared.contracts.status.report": "garant.client.status.report",
+    "shared.contracts.status.requests": "shared.requests.status",
+    "shared.contracts.status.requests.budgets": "shared.requests.status.budgets",
+    "shared.contracts.status.requests.fields": "shared.requests.status.fields",
+    "shared.contracts.status.requests.page": "shared.requests.status.page",
+    "shared.contracts.status.requests.targets": "shared.requests.status.targets",
+    "shared.contracts.status.requests.terms": "shared.requests.status.terms",
+    "shared.contracts.status.requests.webhooks": "shared.requests.status.webhooks",
+    "shared.contracts.status.targets": "garant.client.status.targets",
+    "shared.contracts.status.terms": "garant.client.status.terms",
+    "shared.contracts.status.webhooks": "garant.client.status.webhooks",
+    "shared.contracts.support": "garant.client.support",
+    "shared.contracts.support.backups": "garant.client.support.backups",
+    "shared.contracts.support.client": "shared.web.support_client",
+    "shared.contracts.support.contacts": "garant.client.support.contacts",
+    "shared.contracts.support.fields": "garant.client.support.fields",
+    "shared.contracts.support.handover": "shared.web.handover",
+    "shared.contracts.support.help_desks": "garant.client.support.help_desks",
+    "shared.contracts.support.inbox": "garant.client.support.inbox",
+    "shared.contracts.support.notifications": "garant.client.support.notifications",
+    "shared.contracts.support.outbox": "garant.client.support.outbox",
+    "shared.contracts.support.portal": "garant.client.support.portal",
+    "shared.contracts.support.profile": "garant.client.support.profile",
+    "shared.contracts.support.rejections": "garant.client.support.rejections",
+    "shared.contracts.support.requests": "shared.requests.support",
+    "shared.contracts.support.requests.contacts": "shared.requests.support.contacts",
+    "shared.contracts.support.requests.customer_emails": "shared.requests.support.customer_emails",
+    "shared.contracts.support.requests.help_desks": "shared.requests.support.help_desks",
+    "shared.contracts.support.requests.inbox": "shared.requests.support.inbox",
+    "shared.contracts.support.requests.invoice_email": "shared.requests.support.invoice_email",
+    "shared.contracts.support.requests.portal": "shared.requests.support.portal",
+    "shared.contracts.support.requests.profile": "shared.requests.support.profile",
+    "shared.contracts.support.requests.rejections": "shared.requests.support.rejections",
+    "shared.contracts.support.requests.staff": "shared.requests.support.staff",
+    "shared.contracts.support.requests.status_notifications": "shared.requests.support.status_notifications",
+    "shared.contracts.support.requests.tickets": "shared.requests.support.tickets",
+    "shared.contracts.support.setup": "garant.client.support.setup",
+    "shared.contracts.support.staff": "garant.client.support.staff",
+    "shared.contracts.support.staff_alerts": "garant.client.support.staff_alerts",
+    "shared.contracts.support.ticket_groups": "garant.client.support.ticket_groups",
+    "shared.contracts.support.tickets": "garant.client.support.tickets",
+    "shared.contracts.support.worklist": "garant.client.support.worklist",
+    "shared.contracts.support.zammad": "garant.client.support.zammad",
     "shared.credit_periods": "shared.terms.credit_periods",
+    "shared.decoding": "garant.decoding",
     "shared.demonstration": "shared.runtime.demonstration",
     "shared.diagnosis": "shared.runtime.diagnosis",
     "shared.earlier_events": "shared.kafka.earlier_events",
-    "shared.email_address": "shared.user_input.email_address",
+    "shared.email_address": "garant.email_address",
+    "shared.errors": "garant.errors",
     "shared.event_outbox": "shared.database.event_outbox",
+    "shared.events": "garant.events",
+    "shared.events.billing": "garant.events.billing",
+    "shared.events.codec": "garant.events.codec",
+    "shared.events.fields": "garant.events.fields",
+    "shared.events.journal": "garant.events.journal",
+    "shared.events.operations": "garant.events.operations",
+    "shared.events.probe": "garant.events.probe",
+    "shared.events.sla": "garant.events.sla",
+    "shared.events.subscriptions": "garant.events.subscriptions",
+    "shared.events.target_lists": "garant.events.target_lists",
+    "shared.events.terms": "garant.events.terms",
+    "shared.events.terms_forms": "garant.events.terms_forms",
+    "shared.events.terms_v1": "garant.events.terms_v1",
+    "shared.events.tickets": "garant.events.tickets",
     "shared.failpoints": "shared.runtime.failpoints",
     "shared.format_duration": "shared.locales.durations",
     "shared.gzip_batches": "services.sla.runtime.fetching.gzip_batches",
@@ -416,6 +520,7 @@ MODULES = {
     "shared.locale": "shared.locales.locale",
     "shared.logs": "shared.runtime.logs",
     "shared.metrics": "shared.runtime.metrics",
+    "shared.money": "garant.money",
     "shared.oauth": "shared.web.oauth",
     "shared.open_transactions": "shared.kafka.open_transactions",
     "shared.optional_imports": "shared.runtime.optional_imports",
@@ -434,10 +539,11 @@ MODULES = {
     "shared.service_runner": "shared.runtime.service_runner",
     "shared.stop_signal": "shared.runtime.stop_signal",
     "shared.stored_terms": "shared.terms.store",
-    "shared.support_client": "shared.contracts.support.client",
+    "shared.support_client": "shared.web.support_client",
     "shared.target_address": "shared.targets.address",
-    "shared.target_lists": "shared.events.target_lists",
+    "shared.target_lists": "garant.events.target_lists",
     "shared.target_names": "shared.targets.names",
+    "shared.terms.model": "garant.terms",
     "shared.terms_drafts": "shared.terms.drafts",
     "shared.terms_drafts.contradictions": "shared.terms.drafts.contradictions",
     "shared.terms_drafts.draft_json": "shared.terms.drafts.draft_json",
@@ -466,12 +572,14 @@ MODULES = {
     "shared.terms_wording.uptime": "shared.terms.wording.uptime",
     "shared.terms_zone": "shared.terms.zone",
     "shared.text_search": "shared.database.text_search",
+    "shared.time": "garant.time",
     "shared.tokens": "shared.security.tokens",
     "shared.topic_admin": "shared.kafka.topic_admin",
     "shared.topic_policy": "shared.kafka.topic_policy",
     "shared.topic_reader": "shared.kafka.topic_reader",
     "shared.unconverted": "shared.runtime.unconverted",
     "shared.user_input.csv_rows": "shared.user_input.sheets.csv_rows",
+    "shared.user_input.email_address": "garant.email_address",
     "shared.user_input.headers": "shared.user_input.sheets.headers",
     "shared.user_input.spreadsheet_output": "shared.user_input.sheets.spreadsheet_output",
     "shared.user_input.tables": "shared.user_input.sheets.tables",
@@ -479,6 +587,7 @@ MODULES = {
     "shared.user_input.xlsx_archive": "shared.user_input.sheets.xlsx_archive",
     "shared.user_input.xlsx_numbers": "shared.user_input.sheets.xlsx_numbers",
     "shared.user_input.xlsx_rows": "shared.user_input.sheets.xlsx_rows",
+    "shared.web.author": "garant.client.author",
     "shared.webhook_signature": "shared.web.webhook_signature",
 }
 """Modules that have moved."""
@@ -492,49 +601,53 @@ NAMES: dict[str, dict[str, str]] = {
     "cli.commands.output": {"cli.commands.email": "print_text_record"},
     "cli.commands.report": {"cli.deprecated": "Row"},
     "cli.local.demo.status_posts": {"cli.deprecated": "post_as_olga"},
+    "garant.client.author": {"shared.database.author_column": "author_column"},
+    "garant.client.status.checks": {
+        "shared.requests.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
+    },
+    "garant.client.support.fields": {
+        "garant.client.fields": "ID Id Time",
+        "shared.requests.request_body": "RequestBody",
+    },
     "services.billing.api": {"services.billing.subscriptions.api": "Rows"},
     "services.billing.api_requests": {
-        "shared.contracts.billing.requests.credits": (
-            "ReleaseCredit ReleaseCredits ResolveQuarantined SettleCredit"
-        ),
-        "shared.contracts.billing.requests.fields": "Day Money PlanName Reason SignedMoney Targets",
-        "shared.contracts.billing.requests.invoices": (
-            "DraftQuery InvoiceQuery IssueInvoices VoidInvoice WaiveRise"
-        ),
-        "shared.contracts.billing.requests.subscriptions": (
+        "garant.client.fields": "Id",
+        "shared.requests.billing.credits": "ReleaseCredit ReleaseCredits ResolveQuarantined SettleCredit",
+        "shared.requests.billing.fields": "Day Money PlanName Reason SignedMoney Targets",
+        "shared.requests.billing.invoices": "DraftQuery InvoiceQuery IssueInvoices VoidInvoice WaiveRise",
+        "shared.requests.billing.subscriptions": (
             "CancelSubscription ChangeSubscription LastEvent SetInvoiceFrom StartSubscription "
             "SubscriptionEventQuery SubscriptionQuery"
         ),
-        "shared.contracts.fields": "Id",
-        "shared.contracts.request_body": "RequestBody",
+        "shared.requests.request_body": "RequestBody",
     },
     "services.billing.api_responses": {
-        "services.billing.credits.describe": "credit_fields",
-        "shared.contracts.billing.credits": (
+        "garant.client.billing.credits": (
             "CreditResponse HeldCreditResponse LedgerEntryResponse QuarantinedCreditResponse"
         ),
-        "shared.contracts.billing.invoices": (
+        "garant.client.billing.invoices": (
             "DraftResponse InvoiceLineResponse InvoiceResponse IssuedResponse PendingInvoiceResponse "
             "UnsettledCreditResponse UnsettledResponse VatResponse VoidedResponse WaivedResponse"
         ),
-        "shared.contracts.billing.subscriptions": (
+        "garant.client.billing.subscriptions": (
             "ComingChange DependentResponse MonthResponse PlanResponse PromiseResponse QuarterResponse "
             "QuotaWarningResponse SubscriptionEventResponse SubscriptionResponse TargetDependentsResponse"
         ),
-        "shared.contracts.fields": "Money=MoneyText Time=TimeText",
+        "garant.client.fields": "Money=MoneyText Time=TimeText",
+        "services.billing.credits.describe": "credit_fields",
     },
     "services.billing.credits.api": {
+        "garant.client.billing.credits": (
+            "BookedCreditResponse CreditRecordResponse LinkResponse ReleaseResponse ReleasedResponse"
+        ),
+        "garant.client.billing.transfers": "RetriedResponse TransferResponse",
         "services.billing.credits.api.credits": "CreditPath credit_routes",
         "services.billing.credits.api.ledger": "ledger_routes",
         "services.billing.credits.api.review": "QuarantineId review_routes",
-        "shared.contracts.billing.credits": (
-            "BookedCreditResponse CreditRecordResponse LinkResponse ReleaseResponse ReleasedResponse"
-        ),
-        "shared.contracts.billing.requests.credits": "CreditQuery RetryTransfers TransferQuery",
-        "shared.contracts.billing.transfers": "RetriedResponse TransferResponse",
+        "shared.requests.billing.credits": "CreditQuery RetryTransfers TransferQuery",
     },
-    "services.billing.credits.claims.api": {"shared.contracts.billing.credits": "ClaimResponse"},
-    "services.billing.credits.holds.api": {"shared.contracts.billing.credits": "DeclinedResponse"},
+    "services.billing.credits.claims.api": {"garant.client.billing.credits": "ClaimResponse"},
+    "services.billing.credits.holds.api": {"garant.client.billing.credits": "DeclinedResponse"},
     "services.billing.customers": {
         "services.billing.customers.store": (
             "Parties delete_customer find_accounts_with_address find_parties has_name list_names "
@@ -542,36 +655,34 @@ NAMES: dict[str, dict[str, str]] = {
         )
     },
     "services.billing.customers.api": {
-        "shared.contracts.billing.customers": "CustomerNameResponse StoredCustomer",
-        "shared.contracts.billing.invoices": "CreditNoteResponse",
-        "shared.contracts.billing.requests.customers": "PutCustomer",
-        "shared.contracts.billing.requests.invoices": "CreditNoteQuery",
+        "garant.client.billing.customers": "CustomerNameResponse StoredCustomer",
+        "garant.client.billing.invoices": "CreditNoteResponse",
+        "shared.requests.billing.customers": "PutCustomer",
+        "shared.requests.billing.invoices": "CreditNoteQuery",
     },
     "services.billing.customers.email_switches": {
         "services.billing.credits.email_queue": "GATHER_MS queue_credits"
     },
     "services.billing.customers.parties": {
-        "shared.contracts.billing.customers": "Customer Email Party check_vat_number",
-        "shared.contracts.billing.seller": "RateFrom Seller",
+        "garant.client.billing.customers": "Customer Email Party check_vat_number",
+        "garant.client.billing.seller": "RateFrom Seller",
         "shared.user_input.countries": "check_real_country",
     },
     "services.billing.customers.seller.api": {
-        "shared.contracts.billing.seller": "CurrenciesResponse SellerPreviewResponse SellerResponse"
+        "garant.client.billing.seller": "CurrenciesResponse SellerPreviewResponse SellerResponse"
     },
     "services.billing.customers.vat": {"services.billing.deprecated": "SWISS_VAT"},
     "services.billing.imports.messages": {
-        "shared.contracts.billing.imports": (
+        "garant.client.billing.imports": (
             "CheckedResponse CurrencyTotal ImportedResponse PreviewResponse RowResponse TermCountResponse "
             "WaitingResponse WaitingSummaryResponse"
         ),
-        "shared.contracts.billing.requests.imports": (
-            "DecideWaiting ImportRow ImportRows ImportedContact WaitingQuery"
-        ),
+        "shared.requests.billing.imports": "DecideWaiting ImportRow ImportRows ImportedContact WaitingQuery",
     },
     "services.billing.imports.quota_check": {"services.billing.imports.api": "quota_check_routes"},
     "services.billing.invoice_email_api": {
+        "garant.client.billing.invoices": "ResentResponse UndeliveredResponse",
         "services.billing.invoices.api": "invoice_email_routes",
-        "shared.contracts.billing.invoices": "ResentResponse UndeliveredResponse",
     },
     "services.billing.invoices": {
         "services.billing.invoices.store": (
@@ -579,7 +690,7 @@ NAMES: dict[str, dict[str, str]] = {
             "read_document read_invoice"
         )
     },
-    "services.billing.invoices.documents.qr_bill": {"shared.contracts.billing.seller": "EUR_QR_IBAN_ENDS"},
+    "services.billing.invoices.documents.qr_bill": {"garant.client.billing.seller": "EUR_QR_IBAN_ENDS"},
     "services.billing.invoices.issue": {
         "services.billing.invoices.preview": "deductible_credits preview_invoice"
     },
@@ -588,28 +699,28 @@ NAMES: dict[str, dict[str, str]] = {
         "services.billing.invoices.unsettled": "Unsettled find_fully_invoiced list_unsettled read_unsettled"
     },
     "services.billing.limit_preview_api": {
+        "garant.client.billing.credits": "LimitPreviewResponse",
         "services.billing.credits.api.limit_preview": "limit_preview_routes",
-        "shared.contracts.billing.credits": "LimitPreviewResponse",
-        "shared.contracts.billing.requests.credits": "NewConditions ProposedRevisions Revision",
+        "shared.requests.billing.credits": "NewConditions ProposedRevisions Revision",
     },
     "services.billing.overview": {
+        "garant.client.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview",
         "services.billing.deprecated": "KEPT_MS MANY_SUBSCRIPTIONS",
-        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview",
     },
     "services.billing.portal_api": {
-        "shared.contracts.billing.portal": (
+        "garant.client.billing.portal": (
             "OwnAccount OwnCredit OwnCreditRecord OwnEntry OwnInvoice OwnSubscription"
         )
     },
-    "services.billing.restore.api": {"shared.contracts.billing.requests.invoices": "Number"},
+    "services.billing.restore.api": {"shared.requests.billing.invoices": "Number"},
     "services.billing.restore.invoices": {"services.billing.invoices.issue": "reopen_restored_credits"},
     "services.billing.restore_tables": {"services.billing.tables": "unbooked_events unconfirmed_restores"},
-    "services.billing.statements.api": {"shared.contracts.billing.statements": "ListedStatement"},
+    "services.billing.statements.api": {"garant.client.billing.statements": "ListedStatement"},
     "services.billing.statements.credits": {
-        "shared.contracts.billing.statements": "CreditPart CreditRevision StatementCredit"
+        "garant.client.billing.statements": "CreditPart CreditRevision StatementCredit"
     },
     "services.billing.statements.emails.api": {
-        "shared.contracts.billing.customer_emails": "CustomerEmailsResponse SwitchResponse"
+        "garant.client.billing.customer_emails": "CustomerEmailsResponse SwitchResponse"
     },
     "services.billing.statements.emails.tables": {
         "services.billing.tables": "credit_queue email_switches statement_queue"
@@ -627,8 +738,8 @@ NAMES: dict[str, dict[str, str]] = {
     "services.billing.subscriptions.describe": {"services.billing.deprecated": "describe_dependents"},
     "services.billing.subscriptions.target_dependents": {"services.billing.deprecated": "find_dependents"},
     "services.billing.taken_ids": {
+        "garant.client.billing.subscriptions": "TakenIdsResponse",
         "services.billing.subscriptions.api": "taken_id_routes",
-        "shared.contracts.billing.subscriptions": "TakenIdsResponse",
     },
     "services.billing.transfers.connectors": {
         "services.billing.transfers.connectors.connector": "Connector",
@@ -655,8 +766,8 @@ NAMES: dict[str, dict[str, str]] = {
         )
     },
     "services.billing.vat_api": {
+        "garant.client.billing.customers": "VatRateResponse",
         "services.billing.customers.api": "vat_routes",
-        "shared.contracts.billing.customers": "VatRateResponse",
     },
     "services.console.lookups.budgets": {"services.console.deprecated": "read_budgets"},
     "services.console.portal.pages.lists": {"services.console.deprecated": "ask_billing read_page"},
@@ -668,8 +779,8 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.console.screens.terms.section_fields": {"services.console.deprecated": "list_used_options"},
     "services.console.screens.terms.terms_fields": {
+        "garant.terms": "WEEKDAYS",
         "services.console.screens.terms.section_fields": "TIERS_MOST count_tiers read_week",
-        "shared.terms.model": "WEEKDAYS",
         "shared.user_input.terms_values": "format_hours",
     },
     "services.console.screens.terms.versions": {
@@ -698,7 +809,7 @@ NAMES: dict[str, dict[str, str]] = {
         "services.sla.deprecated": "twelfth_rate",
         "shared.terms.plans": "T",
     },
-    "services.sla.projections.measures.support_hours": {"shared.terms.model": "weekly_minutes"},
+    "services.sla.projections.measures.support_hours": {"garant.terms": "weekly_minutes"},
     "services.sla.projections.promises.outages": {
         "services.sla.projections.measures.credit_keys": "outage_period"
     },
@@ -707,26 +818,22 @@ NAMES: dict[str, dict[str, str]] = {
         "services.sla.runtime.journal_routing": "GLOBAL_TOPICS",
     },
     "services.sla.runtime.uptime_worker": {"services.sla.runtime.uptime_publisher": "SOURCE"},
-    "services.status.alerts.alert_store": {
-        "shared.contracts.status.alerts": "AlertCall EmailState SentAlert"
-    },
+    "services.status.alerts.alert_store": {"garant.client.status.alerts": "AlertCall EmailState SentAlert"},
     "services.status.api": {"services.status.incidents.api": "IncidentId"},
     "services.status.api_requests": {
-        "shared.contracts.status.requests.fields": (
-            "Components InstantText TEXT_LENGTH TITLE_LENGTH Texts Title"
-        ),
-        "shared.contracts.status.requests.page": "MaintenancePlan NewIncident NewMaintenance NewUpdate",
-        "shared.contracts.status.requests.webhooks": "NewWebhook",
+        "shared.requests.status.fields": "Components InstantText TEXT_LENGTH TITLE_LENGTH Texts Title",
+        "shared.requests.status.page": "MaintenancePlan NewIncident NewMaintenance NewUpdate",
+        "shared.requests.status.webhooks": "NewWebhook",
     },
     "services.status.api_responses": {
-        "services.status.incidents.api": "incident_response",
-        "shared.contracts.fields": "Time=TimeText",
-        "shared.contracts.status.incidents": "IncidentResponse UpdateResponse",
-        "shared.contracts.status.page": "ComponentResponse PageResponse",
-        "shared.contracts.status.webhooks": (
+        "garant.client.fields": "Time=TimeText",
+        "garant.client.status.incidents": "IncidentResponse UpdateResponse",
+        "garant.client.status.page": "ComponentResponse PageResponse",
+        "garant.client.status.webhooks": (
             "AddedWebhookResponse TestCallResponse WebhookCallResponse WebhookResponse "
             "WebhookWithCallsResponse"
         ),
+        "services.status.incidents.api": "incident_response",
     },
     "services.status.incidents": {
         "services.status.incidents.store": (
@@ -734,57 +841,55 @@ NAMES: dict[str, dict[str, str]] = {
         )
     },
     "services.status.maintenance.api": {
-        "shared.contracts.status.maintenance": "ChangeResponse MaintenanceResponse"
+        "garant.client.status.maintenance": "ChangeResponse MaintenanceResponse"
     },
     "services.status.site": {
+        "garant.client.status.incidents": "Impact Status",
+        "garant.client.status.maintenance": "Phase",
+        "garant.client.status.targets": "Condition",
         "services.status.site.model": (
             "Component ComponentOutage ConditionChange Correction DAYS Day Exclusion FailureCause Figure "
             "Group IMPACTS Incident MONTHS MaintenanceText MaintenanceWindow Month PostedUpdate Quarter Site "
             "SlaDocument SlaVersion Subject Texts Update in_every_language mark_incidents"
         ),
-        "shared.contracts.status.incidents": "Impact Status",
-        "shared.contracts.status.maintenance": "Phase",
-        "shared.contracts.status.targets": "Condition",
     },
     "services.status.subscribers.webhooks": {
         "services.status.subscribers.webhooks": "reschedule_alerts=reschedule_calls"
     },
     "services.status.targets.checks": {
-        "shared.contracts.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
+        "shared.requests.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
     },
-    "services.status.targets.import_routes": {
-        "shared.contracts.status.requests.targets": "ImportedCorrection"
-    },
+    "services.status.targets.import_routes": {"shared.requests.status.targets": "ImportedCorrection"},
     "services.status.targets.messages": {
-        "services.status.targets.routes": "result_responses",
-        "shared.contracts.status.checks": "ProbeCheck",
-        "shared.contracts.status.requests.targets": "NewCorrection NewTarget TargetPage TargetSettings Trial",
-        "shared.contracts.status.targets": (
+        "garant.client.status.targets": (
             "CorrectionResponse DayResponse GroupResponse ImportedHistoryResponse LocationResponse "
             "MonthResponse OutageResponse ProbingResponse ResultResponse TargetDetailsResponse "
             "TargetResponse TrialResponse"
         ),
+        "services.status.targets.routes": "result_responses",
+        "shared.requests.status.checks": "ProbeCheck",
+        "shared.requests.status.targets": "NewCorrection NewTarget TargetPage TargetSettings Trial",
     },
     "services.status.terms.api": {
-        "shared.contracts.status.terms": "PublishedTermsResponse TermsResponse TermsWarning"
+        "garant.client.status.terms": "PublishedTermsResponse TermsResponse TermsWarning"
     },
     "services.support.backlog.tables": {
         "services.support.inbox.store": "remove_waiting",
         "services.support.tables": "WAITING mailbox_backlog mailbox_connections",
     },
-    "services.support.contacts.accounts": {"shared.contracts.support.contacts": "Account"},
-    "services.support.contacts.contacts": {"shared.contracts.support.contacts": "Recipient"},
+    "services.support.contacts.accounts": {"garant.client.support.contacts": "Account"},
+    "services.support.contacts.contacts": {"garant.client.support.contacts": "Recipient"},
     "services.support.contacts.import_contacts": {
+        "garant.client.support.contacts": "ContactOutcome ImportedContacts",
         "services.support.contacts.api": "contact_import_routes",
-        "shared.contracts.support.contacts": "ContactOutcome ImportedContacts",
     },
     "services.support.email.imap.imap_folder": {"services.support.mail_servers.options": "Mailbox Tls"},
-    "services.support.email.reading.attachments": {"shared.contracts.support.inbox": "Attachment"},
+    "services.support.email.reading.attachments": {"garant.client.support.inbox": "Attachment"},
     "services.support.email.sending.delivery": {"services.support.mail_servers.options": "DeliveryOptions"},
     "services.support.email.sending.link_secrets": {
         "services.support.installation.sign_in.links": "digest_of"
     },
-    "services.support.email.sending.outbox": {"shared.contracts.support.outbox": "EmailWithText ListedEmail"},
+    "services.support.email.sending.outbox": {"garant.client.support.outbox": "EmailWithText ListedEmail"},
     "services.support.email.sending.sending_limits": {
         "services.support.mail_servers.options": "NO_LIMITS SendingLimits"
     },
@@ -794,47 +899,47 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.support.help_desks.registry": {"services.support.tickets.ticket_events": "is_from_help_desk"},
     "services.support.help_desks.zammad.apply_delivery": {
+        "garant.client.support.zammad": "DeliveryResult",
         "services.support.help_desks.zammad.deprecated": "KINDS",
-        "shared.contracts.support.zammad": "DeliveryResult",
     },
     "services.support.help_desks.zammad.delivery_record": {
         "services.support.help_desks.outcomes": "note_outcomes read_outcomes",
         "services.support.help_desks.zammad.deprecated": "Outcome",
     },
-    "services.support.inbox.api": {"shared.contracts.support.inbox": "DiscardedEmails ErasedMessage"},
-    "services.support.inbox.backlog.api": {"shared.contracts.support.inbox": "ImportedEmails SkippedEmails"},
+    "services.support.inbox.api": {"garant.client.support.inbox": "DiscardedEmails ErasedMessage"},
+    "services.support.inbox.backlog.api": {"garant.client.support.inbox": "ImportedEmails SkippedEmails"},
     "services.support.inbox.message_queries": {
+        "garant.client.support.inbox": "Message MessageWithFiles MessageWithText",
         "services.support.email.reading.received_emails": "get_message read_raw_message with_files",
         "services.support.inbox.store": "list_messages list_quarantine list_quarantined_accounts",
-        "shared.contracts.support.inbox": "Message MessageWithFiles MessageWithText",
-        "shared.contracts.support.requests.inbox": "MessageFilter",
+        "shared.requests.support.inbox": "MessageFilter",
     },
     "services.support.inbox.store": {"services.support.email.reading.received_emails": "lock_inbox"},
     "services.support.installation.profile.store": {
         "services.support.email.writing.brand_email": "read_brand",
         "services.support.tables": "profile",
     },
-    "services.support.installation.rejections.store": {"shared.contracts.support.rejections": "Rejection"},
+    "services.support.installation.rejections.store": {"garant.client.support.rejections": "Rejection"},
     "services.support.installation.setup.api": {
+        "garant.client.support.setup": "SetupResponse",
         "services.support.tables": "skipped_steps",
-        "shared.contracts.support.setup": "SetupResponse",
     },
-    "services.support.installation.sign_in.api": {"shared.contracts.support.portal": "Vendor"},
+    "services.support.installation.sign_in.api": {"garant.client.support.portal": "Vendor"},
     "services.support.installation.sign_in.links": {
         "services.support.contacts.portal_access": "find_due_contact send_link"
     },
     "services.support.installation.sign_in.sessions": {
+        "garant.client.support.portal": "NewSession SignedInContact",
         "services.support.contacts.portal_access": "check_session start_session",
-        "shared.contracts.support.portal": "NewSession SignedInContact",
     },
     "services.support.mail_servers.refresh_tokens": {"services.support.tables": "refresh_tokens"},
-    "services.support.notifications.api": {"shared.contracts.support.notifications": "ErasedEmails"},
+    "services.support.notifications.api": {"garant.client.support.notifications": "ErasedEmails"},
     "services.support.notifications.handover": {
         "services.support.tickets.ticket_commands": "awaits_assignee"
     },
     "services.support.notifications.pending_notifications": {
+        "garant.client.support.notifications": "PendingNotification",
         "services.support.tables": "PENDING",
-        "shared.contracts.support.notifications": "PendingNotification",
     },
     "services.support.notifications.statement_api": {
         "services.support.notifications.api": "statement_routes"
@@ -842,36 +947,36 @@ NAMES: dict[str, dict[str, str]] = {
     "services.support.profile.overrides": {"services.support.installation.profile.store": "apply_profile"},
     "services.support.sign_in.end_access": {"services.support.installation.sign_in.sessions": "end_access"},
     "services.support.staff": {
+        "garant.client.support.staff": "StaffMember",
         "services.support.installation.staff.api": "StaffPath staff_routes",
-        "shared.contracts.support.requests.staff": "StaffName",
-        "shared.contracts.support.staff": "StaffMember",
+        "shared.requests.support.staff": "StaffName",
     },
-    "services.support.subscriptions.remaining_quota": {"shared.contracts.support.contacts": "RemainingQuota"},
+    "services.support.subscriptions.remaining_quota": {"garant.client.support.contacts": "RemainingQuota"},
     "services.support.tickets.acknowledgements": {"services.support.metrics": "AcknowledgementResult"},
     "services.support.tickets.api": {
+        "garant.client.support.tickets": "Limits LoggedWork",
         "services.support.tickets.api.attachments": "attachment_routes",
         "services.support.tickets.api.tickets": "StatusChange TicketId ticket_routes",
         "services.support.tickets.api.worklist": "worklist_routes",
-        "shared.contracts.support.requests.tickets": (
+        "shared.requests.support.tickets": (
             "AddNote AssignTicket Attachments ChangeSeverity ChangeTicket ChooseParticipant ClassifyTicket "
             "CorrectWork LogWork LongText MergeTickets Minutes NewAttachment OpenTicket ReassignTicket "
             "ReportViewer Respond"
         ),
-        "shared.contracts.support.tickets": "Limits LoggedWork",
     },
     "services.support.tickets.api.models": {
-        "shared.contracts.support.requests.tickets": (
+        "garant.client.support.tickets": "Limits LoggedWork",
+        "shared.requests.support.tickets": (
             "AddNote AssignTicket Attachments ChangeSeverity ChangeTicket ChooseParticipant ClassifyTicket "
             "CorrectWork LogWork LongText MergeTickets Minutes NewAttachment OpenTicket ReassignTicket "
             "ReportViewer Respond"
         ),
-        "shared.contracts.support.tickets": "Limits LoggedWork",
     },
     "services.support.tickets.api.portal": {
-        "shared.contracts.support.portal": "HowToWrite OwnEmail OwnThread OwnTicket OwnTickets"
+        "garant.client.support.portal": "HowToWrite OwnEmail OwnThread OwnTicket OwnTickets"
     },
     "services.support.tickets.api.reply_templates": {
-        "shared.contracts.support.staff": "ReplyTemplate TemplateText"
+        "garant.client.support.staff": "ReplyTemplate TemplateText"
     },
     "services.support.tickets.apply_events": {
         "services.support.subscriptions.store": (
@@ -879,16 +984,16 @@ NAMES: dict[str, dict[str, str]] = {
             "apply_subscription_events"
         )
     },
-    "services.support.tickets.find_tickets": {"shared.contracts.support.tickets": "TicketCounts"},
-    "services.support.tickets.notes": {"shared.contracts.support.tickets": "Note"},
-    "services.support.tickets.people.erase_contact": {"shared.contracts.support.contacts": "ErasedContact"},
+    "services.support.tickets.find_tickets": {"garant.client.support.tickets": "TicketCounts"},
+    "services.support.tickets.notes": {"garant.client.support.tickets": "Note"},
+    "services.support.tickets.people.erase_contact": {"garant.client.support.contacts": "ErasedContact"},
     "services.support.tickets.ticket_emails": {"services.support.tickets.people.recipient": "find_recipient"},
     "services.support.tickets.ticket_queries": {
-        "shared.contracts.support.tickets": "RecordedEvent Ticket TicketDetails WorkEntry"
+        "garant.client.support.tickets": "RecordedEvent Ticket TicketDetails WorkEntry"
     },
-    "services.support.tickets.viewers": {"shared.contracts.support.tickets": "Viewer"},
+    "services.support.tickets.viewers": {"garant.client.support.tickets": "Viewer"},
     "services.support.tickets.worklist": {
-        "shared.contracts.support.worklist": "OpenTickets UnclassifiedWork Worklist"
+        "garant.client.support.worklist": "OpenTickets UnclassifiedWork Worklist"
     },
     "services.support.zammad.accounted_time": {
         "services.support.help_desks.zammad.deprecated": "work_events"
@@ -897,46 +1002,43 @@ NAMES: dict[str, dict[str, str]] = {
         "services.support.help_desks.staff_changes": "delivery_key read_staff_changes",
         "services.support.help_desks.zammad.deprecated": "ENTRY",
     },
+    "shared.alerts.kinds": {"garant.choices": "AlertKind"},
     "shared.alerts.messages": {
-        "shared.contracts.support.notifications": "AlertReceipt",
-        "shared.contracts.support.staff_alerts": (
+        "garant.client.support.notifications": "AlertReceipt",
+        "garant.client.support.staff_alerts": (
             "AlertSubject AlertedBudget AlertedOutage AlertedTarget AlertedTicket BudgetsUsed CreditSum "
             "Dependents FailedCheck MAX_LISTED OutagesNearCredit SETTLED_MINUTES StaffAlert TargetsChanged "
             "TrialAlert UrgentTickets"
         ),
     },
-    "shared.contracts.support.fields": {
-        "shared.contracts.fields": "ID Id Time",
-        "shared.contracts.request_body": "RequestBody",
-    },
     "shared.customer_emails": {
-        "shared.contracts.support.notifications": "QueuedEmails",
-        "shared.contracts.support.requests.customer_emails": (
+        "garant.client.support.notifications": "QueuedEmails",
+        "shared.requests.support.customer_emails": (
             "AnnouncedCredit CreditEmail CreditOutcome MOST_CREDITS StatementEmail"
         ),
     },
     "shared.figures.account_month": {
-        "shared.contracts.status.account_month": (
+        "garant.client.status.account_month": (
             "AccountMonth CorrectedTime FirstResponse Outage Quota ResponseOutcome SubscriptionMonth Uptime "
             "Work"
         )
     },
     "shared.figures.budget": {
-        "shared.contracts.status.budgets": "Budget BudgetCause NextCredit OngoingOutage Stake TargetDowntime"
+        "garant.client.status.budgets": "Budget BudgetCause NextCredit OngoingOutage Stake TargetDowntime"
     },
     "shared.figures.fields": {
-        "shared.contracts.fields": "Money Time",
-        "shared.contracts.status.figures": "Figures",
+        "garant.client.fields": "Money Time",
+        "garant.client.status.figures": "Figures",
     },
     "shared.figures.report": {
-        "shared.contracts.status.report": (
+        "garant.client.status.report": (
             "CustomerReport MONTHS_MOST MonthReport Report ReportCredits ReportFigures ReportQuota "
             "ReportResponses ReportUptime"
         )
     },
     "shared.invoice_email": {
-        "shared.contracts.support.notifications": "InvoiceEmailDelivery InvoiceEmailState",
-        "shared.contracts.support.requests.invoice_email": "InvoiceEmail MAX_PDF_BYTES NUMBER",
+        "garant.client.support.notifications": "InvoiceEmailDelivery InvoiceEmailState",
+        "shared.requests.support.invoice_email": "InvoiceEmail MAX_PDF_BYTES NUMBER",
     },
     "shared.kafka": {
         "shared.kafka.blocking_reader": (
@@ -951,18 +1053,25 @@ NAMES: dict[str, dict[str, str]] = {
         ),
         "shared.kafka.wait": "reach_broker wait_for_broker",
     },
+    "shared.kafka.cloudevents": {
+        "garant.events.origin": "ORIGIN Origin origin_of parse_origin remember_origin"
+    },
     "shared.kafka.security": {"shared.kafka.login_errors": "TokenDenied"},
+    "shared.security.private_files": {"garant.home": "DEFAULT_HOME home_folder"},
+    "shared.security.tokens": {
+        "garant.client.tokens": "Token TokenMissing check_token environment_token read_token"
+    },
     "shared.status_notifications": {
-        "shared.choices": "Language",
-        "shared.contracts.support.notifications": "NotificationState",
-        "shared.contracts.support.requests.status_notifications": (
+        "garant.choices": "Language",
+        "garant.client.support.notifications": "NotificationState",
+        "shared.requests.support.status_notifications": (
             "About ComponentChange ComponentsChanged ConfirmSubscription HistoryCorrected IncidentUpdate "
             "Link MAX_NAME_LENGTH MAX_NOTIFICATIONS MAX_TEXT_LENGTH MaintenanceUpdate Moment Name Paragraphs "
             "StatusNotification StatusNotifications"
         ),
     },
     "shared.terms": {
-        "shared.terms.model": (
+        "garant.terms": (
             "Allowance Allowances BUILT_IN BUILT_IN_OUTAGE BUILT_IN_QUOTA BUILT_IN_SUPPORT BUILT_IN_UPTIME "
             "BUILT_IN_VERSION Claim CreditTerms DEFAULT_BRIDGE_HOURS Exact FirstResponseTerms HolidayHours "
             "Hours Interval Intervals LocalTime Maintenance MaintenanceLimit Minutes OutageTerms PerDay Plan "
@@ -975,6 +1084,7 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.terms.fields.descriptions": "NOTHING",
         "shared.terms.fields.kinds": "LIMIT OPEN_TIME",
     },
+    "shared.user_input.words": {"garant.text": "clean_text"},
     "shared.yaml_files": {
         "shared.old_paths.deprecated": "YamlMapping parse_mapping",
         "shared.user_input.config": "Model explain_mistake parse_model",
@@ -986,17 +1096,15 @@ NAMES: dict[str, dict[str, str]] = {
 moved is listed under its new path."""
 
 METHODS: dict[str, dict[str, str]] = {
-    "shared.contracts.billing.invoices": {
+    "garant.client.billing.invoices": {
         "PendingInvoiceResponse.of": "services.billing.invoices.api:describe_pending"
     },
-    "shared.contracts.billing.seller": {"Seller.rates_for": "services.billing.deprecated:seller_rates_for"},
-    "shared.contracts.billing.subscriptions": {
+    "garant.client.billing.seller": {"Seller.rates_for": "services.billing.deprecated:seller_rates_for"},
+    "garant.client.billing.subscriptions": {
         "PromiseResponse.of": "services.billing.subscriptions.describe:describe_promise",
         "SubscriptionResponse.on_day": "services.billing.subscriptions.describe:describe_subscription",
         "TargetDependentsResponse.of": "services.billing.deprecated:describe_dependents",
     },
-    "shared.contracts.status.requests.budgets": {
-        "BudgetPage.select": "services.status.deprecated:budget_page_select"
-    },
+    "shared.requests.status.budgets": {"BudgetPage.select": "services.status.deprecated:budget_page_select"},
 }
 """Methods that have become functions, by the module that has their class now."""

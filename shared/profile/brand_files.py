@@ -8,7 +8,7 @@ from functools import lru_cache
 from hashlib import sha256
 from typing import NamedTuple
 
-from shared.contracts.support.profile import Brand
+from garant.client.support.profile import Brand
 from shared.profile.colours import readable_shade
 
 _LIGHT, _DARK = "#eceff3", "#222b37"

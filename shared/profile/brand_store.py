@@ -10,11 +10,11 @@ from contextlib import suppress
 from msgspec import json
 from sqlalchemy import Column, Connection, Engine, Integer, MetaData, Table, Text, func, select
 
-from shared.contracts.support.client import SupportAway, SupportClient
-from shared.contracts.support.profile import GET_BRAND, Brand
+from garant.client.support.profile import GET_BRAND, Brand
 from shared.database import insert_missing, read_transaction, write_transaction
 from shared.locales.locale import format_for_country
 from shared.profile.reader import ASK_EVERY_S
+from shared.web.support_client import SupportAway, SupportClient
 
 
 class BrandStore:

@@ -6,12 +6,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from garant.client import RequestRefused
+from garant.client.support.profile import GET_PROFILE, Profile
+from garant.client.tokens import TokenMissing
 from shared.clock import Clock, wall_clock
-from shared.contracts.client import RequestRefused
-from shared.contracts.support.client import SupportAway
-from shared.contracts.support.profile import GET_PROFILE, Profile
 from shared.locales.locale import format_for_country
-from shared.security.tokens import TokenMissing
+from shared.web.support_client import SupportAway
 
 ASK_EVERY_S = 10
 _TIMEOUT_S = 3.0

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from importlib.resources import files
 
+from garant.client.billing.customers import SWISS
+from garant.terms import BUILT_IN
 from shared.calendar import zone
-from shared.contracts.billing.customers import SWISS
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN
 
 
 def list_country_zones(country: str) -> list[str]:

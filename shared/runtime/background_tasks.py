@@ -10,7 +10,7 @@ from typing import Generic, TypeVar
 
 import structlog
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 log = structlog.get_logger()
 

@@ -1,4 +1,4 @@
-"""Whether Garant runs from a clone of its repository, or was installed from a wheel. A wheel has the three
+"""Whether Garant runs from a clone of its repository, or was installed from a wheel. A wheel has the four
 packages and the files of `deploy` that `garant up` reads (see pyproject.toml), and nothing else."""
 
 from __future__ import annotations

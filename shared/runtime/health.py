@@ -16,7 +16,7 @@ import uvicorn
 from starlette.types import ASGIApp
 from uvicorn.server import ServerState
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.stop_signal import on_stop_signal
 from shared.security.proxies import ProxySettings
 from shared.web.limits import HttpConnection, limit_bodies

@@ -10,7 +10,7 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, TextIO
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.optional_imports import hide_package
 
 with hide_package("rich"):  # for a kind of traceback that we never print

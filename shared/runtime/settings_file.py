@@ -11,8 +11,9 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from shared.errors import OperatorError
-from shared.security.private_files import home_folder, make_private_file, write_atomically
+from garant.errors import OperatorError
+from garant.home import home_folder
+from shared.security.private_files import make_private_file, write_atomically
 from shared.user_input.text_files import TextUnreadable, decode_text
 
 SETTINGS_FILE = "garant.env"

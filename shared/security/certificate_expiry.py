@@ -12,7 +12,7 @@ import certifi
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
-from shared.time import DAY, SECOND
+from garant.time import DAY, SECOND
 
 _NOTICE_MS = 14 * DAY
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")

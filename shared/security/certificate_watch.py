@@ -13,11 +13,11 @@ import structlog
 from prometheus_client import Gauge
 from starlette.types import Scope
 
+from garant.errors import OperatorError
+from garant.time import SECOND, format_instant
 from shared.clock import wall_clock
-from shared.errors import OperatorError
 from shared.security.certificate_sources import CertificateFile, CertificateSource, TlsServer
 from shared.security.proxies import may_be_public
-from shared.time import SECOND, format_instant
 
 log = structlog.get_logger()
 

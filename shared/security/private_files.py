@@ -8,12 +8,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-DEFAULT_HOME = Path(".garant")
-
-
-def home_folder() -> Path:
-    """The folder of this installation's files: `GARANT_HOME`, by default `.garant`."""
-    return Path(os.environ.get("GARANT_HOME") or DEFAULT_HOME)
+from garant.home import DEFAULT_HOME
 
 
 def make_private_folder(folder: Path) -> None:

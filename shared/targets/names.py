@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from shared.user_input.words import clean_text, nearest, spellings
+from garant.text import clean_text
+from shared.user_input.words import nearest, spellings
 
 
 class TargetNames:

@@ -6,9 +6,9 @@ from __future__ import annotations
 import re
 from datetime import date
 
+from garant.time import parse_instant
 from shared.calendar import add_months, local_date, month_of
 from shared.terms.versions import TermsVersions
-from shared.time import parse_instant
 
 _MONTH_OR_QUARTER = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})-(?:(0[1-9]|1[0-2])|Q([1-4]))")
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from shared.contracts.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
-from shared.contracts.client import RequestRefused, ServiceClient
+from garant.client import RequestRefused, ServiceClient
+from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:

@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from msgspec import UNSET, Struct
 
-from shared.events import SubscriptionChanged, SubscriptionStarted
+from garant.events import SubscriptionChanged, SubscriptionStarted
 
 T = TypeVar("T")
 

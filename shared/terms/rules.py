@@ -11,10 +11,10 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Protocol
 
+from garant.terms import Maintenance, OutageTerms, PerDay, Tier, Tiers, UptimeTerms
+from garant.time import DAY, HOUR, MINUTE
 from shared.calendar import quarter_of
-from shared.terms.model import Maintenance, OutageTerms, PerDay, Tier, Tiers, UptimeTerms
 from shared.terms.versions import TermsVersion
-from shared.time import DAY, HOUR, MINUTE
 
 TermsOn = Callable[[date], TermsVersion]
 """The terms in force on a date, for the plan that a subscription has then."""

@@ -26,12 +26,12 @@ from sqlalchemy import (
     select,
 )
 
+from garant.events import TermsPublished
+from garant.events.codec import Undecodable, decode_event
+from garant.time import plausible_instant
 from shared.database import lock_name, upsert_all
-from shared.events import TermsPublished
-from shared.events.codec import Undecodable, decode_event
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
-from shared.time import plausible_instant
 
 
 class TermsRecord(NamedTuple):

@@ -6,9 +6,8 @@ from datetime import date
 
 from msgspec import UNSET, Struct, UnsetType
 
-from shared import calendar
-from shared.events import TermsPublished, TermsPublishedV2
-from shared.terms.model import (
+from garant.events import TermsPublished, TermsPublishedV2
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_VERSION,
     Allowances,
@@ -17,6 +16,7 @@ from shared.terms.model import (
     minutes_of_allowance,
     weekly_minutes,
 )
+from shared import calendar
 
 
 class TermsRejected(ValueError):

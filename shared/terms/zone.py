@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from shared.contracts.client import STATUS, SUPPORT, RequestRefused
-from shared.contracts.status.terms import LIST_TERMS
-from shared.contracts.support.setup import GET_SETUP
+from garant.client import STATUS, SUPPORT, RequestRefused
+from garant.client.status.terms import LIST_TERMS
+from garant.client.support.setup import GET_SETUP
+from garant.client.tokens import TokenMissing
+from garant.terms import BUILT_IN
 from shared.profile.reader import KnownProfile
-from shared.security.tokens import TokenMissing
-from shared.terms.model import BUILT_IN
 
 _TIMEOUT_S = 3.0
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from hashlib import sha256
 from typing import TYPE_CHECKING, NamedTuple
 
-from shared.kafka.cloudevents import Origin
+from garant.events.origin import Origin
 
 if TYPE_CHECKING:
     from shared.kafka.topic_reader import KafkaRecord

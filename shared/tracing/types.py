@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Literal, TypeAlias
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 Kind: TypeAlias = Literal["internal", "producer", "consumer"]
 Attributes: TypeAlias = Mapping[str, str | int | bool | None]

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from shared.user_input.email_address import InvalidAddress, normalize_address
+from garant.email_address import InvalidAddress, normalize_address
+from garant.text import clean_text
 from shared.user_input.errors import UnreadableValue
-from shared.user_input.words import clean_text
 
 _LONGEST = 20_000
 _SEPARATORS = " \t\r\n,;"

@@ -7,7 +7,7 @@ from contextlib import suppress
 from decimal import Decimal
 from math import inf
 
-from shared.time import DAY, HOUR, MINUTE, SECOND
+from garant.time import DAY, HOUR, MINUTE, SECOND
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.numbers import ExactNumber, read_decimal
 from shared.user_input.words import plain_text

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import date
 
-from shared.terms.model import HolidayHours, Interval
+from garant.terms import HolidayHours, Interval
 from shared.user_input.dates import DateOrder, find_date_order
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.terms_values import format_hours, read_business_hours, read_day

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Literal, NamedTuple
 
-from shared.money import Amount
+from garant.money import Amount
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.words import fold_text, plain_text
 

@@ -8,8 +8,8 @@ from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 
-from shared.terms.model import NEXT_BUSINESS_DAY, Interval
-from shared.time import DAY, HOUR, MINUTE
+from garant.terms import NEXT_BUSINESS_DAY, Interval
+from garant.time import DAY, HOUR, MINUTE
 from shared.user_input.dates import DateOrder, read_date
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue

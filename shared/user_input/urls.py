@@ -7,9 +7,9 @@ from contextlib import suppress
 from typing import Literal, NamedTuple
 from urllib.parse import quote
 
+from garant.text import clean_text
 from shared.security.ip_addresses import format_ipv6
 from shared.user_input.errors import UnreadableValue
-from shared.user_input.words import clean_text
 
 _URL = re.compile(
     r"(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*)://)?(?P<authority>[^/?#]*)(?P<path>[^#]*)(?:#.*)?", re.DOTALL

@@ -9,12 +9,11 @@ from difflib import get_close_matches
 from functools import lru_cache
 from typing import TypeVar
 
+from garant.text import INVISIBLE, clean_text
 from shared.user_input.errors import UnreadableValue
 
 Choice = TypeVar("Choice", bound=str)
 
-_INVISIBLE = dict.fromkeys(map(ord, "\u00ad\u200b\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\ufeff"))
-"""What comes along when people copy from a web page or an email."""
 _PLAIN_LETTERS = str.maketrans(
     {"æ": "ae", "œ": "oe", "ø": "o", "đ": "d", "ð": "d", "ł": "l", "ı": "i", "þ": "th", "’": "'", "‘": "'"}
 )
@@ -33,13 +32,6 @@ _LANGUAGES = {
 }
 
 
-def clean_text(text: str) -> str:
-    """`text` without invisible characters and surrounding spaces, its accents joined to their letters."""
-    return (
-        text.strip() if text.isascii() else unicodedata.normalize("NFC", text.translate(_INVISIBLE)).strip()
-    )
-
-
 def plain_text(text: str) -> str:
     """A value with the dashes, apostrophes and spaces of a keyboard. Unicode's own NFKC would not do: it
     turns 1½ into 11⁄2, and 10² into 102."""
@@ -49,7 +41,7 @@ def plain_text(text: str) -> str:
 def fold_text(text: str) -> str:
     """`text` in lower case, without accents, and with single spaces: "Bäckerei" is "backerei"."""
     if not text.isascii():
-        decomposed = unicodedata.normalize("NFKD", text.translate(_INVISIBLE)).casefold()
+        decomposed = unicodedata.normalize("NFKD", text.translate(INVISIBLE)).casefold()
         text = _ACCENTS.sub("", decomposed).translate(_PLAIN_LETTERS)
     return " ".join(text.lower().split())
 

@@ -7,7 +7,7 @@ import unicodedata
 from collections.abc import Sequence
 from pathlib import Path
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.user_input.text_files import TextUnreadable, decode_text
 
 MAX_FILE_BYTES = 5_000_000

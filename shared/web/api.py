@@ -15,12 +15,13 @@ from pydantic import BaseModel, Field, StringConstraints
 from starlette.datastructures import Headers
 from starlette.types import Scope
 
-from shared.errors import Conflict, InvalidRequest, NotFound, Unavailable
+from garant.client.author import set_author
+from garant.client.tokens import Token, TokenMissing, environment_token
+from garant.errors import Conflict, InvalidRequest, NotFound, Unavailable
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
-from shared.security.tokens import PORTAL_TOKEN, Token, TokenMissing, environment_token
+from shared.security.tokens import PORTAL_TOKEN
 from shared.web.api_document import describe_errors
-from shared.web.author import set_author
 from shared.web.limits import limit_bodies
 
 Check = Callable[[], list[str]]
@@ -99,8 +100,8 @@ def _check_portal(shown: str) -> None:
 
 
 async def _note_author(author: Author = None) -> None:
-    """Lets the rows that this request inserts have their author (see `shared/web/author.py`). It has to be a
-    coroutine: what a dependency in a thread sets is lost."""
+    """Lets the rows that this request inserts have their author (see `garant/client/author.py`). It has to
+    be a coroutine: what a dependency in a thread sets is lost."""
     set_author(author)
 
 

@@ -21,7 +21,7 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.routing import APIRoute, RouteContext, iter_route_contexts
 from starlette.concurrency import run_in_threadpool
 
-from shared.contracts.batch import BATCH_MOST, GET_BATCH, BatchedResponse
+from garant.client.batch import BATCH_MOST, GET_BATCH, BatchedResponse
 
 _listing = Lock()
 """FastAPI changes the filters of warnings while it lists routes, so two APIs of one process take turns."""

@@ -15,7 +15,7 @@ from joserfc.errors import JoseError
 from joserfc.jwk import RSAKey
 from msgspec import Struct
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.web.retry_after import parse_retry_after
 
 _RENEW_BEFORE_S = 300.0

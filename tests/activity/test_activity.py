@@ -7,6 +7,8 @@ from typing import get_args
 import pytest
 from fastapi.routing import iter_route_contexts
 
+from garant.client import BILLING, SUPPORT
+from garant.events.codec import encode
 from services.billing.tables import EVENT_OUTBOX, activity
 from services.sla.runtime.journal_entries import encode_record, read_entry
 from services.status import tables as status_tables
@@ -14,8 +16,6 @@ from shared.activity.actions import ACTIONS
 from shared.activity.published import find_published
 from shared.activity.requests import LENIENT_ROUTES
 from shared.activity.store import activity_row
-from shared.contracts.client import BILLING, SUPPORT
-from shared.events.codec import encode
 from shared.locales.locale import LANGUAGES, read_translations
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 from tests.billing.helper import CREDIT, ON_BOTH, book, credit, started

@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from cli.local.programs import DEMO_SELLER
+from garant.client import BILLING, STATUS, SUPPORT
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.tables import BILLING_DATABASE, activity, iban_changes
-from shared.contracts.client import BILLING, STATUS, SUPPORT
-from shared.contracts.support.client import SupportAway, SupportClient
 from shared.database.schema import apply_migrations
+from shared.web.support_client import SupportAway, SupportClient
 from tests.alerts.test_alert_delivery import add, bodies, emails
 from tests.billing.helper import ON_BOTH, RULES, Billing
 from tests.commands.helper import TOKEN, garant, garant_json

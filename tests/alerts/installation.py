@@ -6,17 +6,17 @@ import asyncio
 from contextlib import suppress
 from datetime import date
 
+from garant import events
+from garant.errors import Unavailable
+from garant.events.codec import encode, encode_entry
+from garant.time import MINUTE, Instant
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.alerts.alert_store import list_alerts
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
-from shared import events
 from shared.database import read_transaction
-from shared.errors import Unavailable
-from shared.events.codec import encode, encode_entry
-from shared.time import MINUTE, Instant
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from tests.sla.story import instant
 from tests.status.projected_page import SILENT_AFTER, page_config

@@ -11,6 +11,15 @@ from email.policy import default
 import pytest
 from sqlalchemy import insert
 
+from garant import events
+from garant.client.status.targets import Condition
+from garant.client.support.staff_alerts import (
+    AlertedTicket,
+    IbanChanged,
+    StaffAlert,
+    TrialAlert,
+    UrgentTickets,
+)
 from services.status.alerts.alert_delivery import deliver_waiting
 from services.status.alerts.alert_store import list_alerts
 from services.status.site.model import Correction, PostedUpdate
@@ -27,21 +36,12 @@ from services.support.notifications.staff_alerts import queue_alert
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff, tickets
 from services.support.tickets.people.erase_contact import erase_contact
-from shared import events
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
-from shared.contracts.status.targets import Condition
-from shared.contracts.support.client import SupportClient
-from shared.contracts.support.staff_alerts import (
-    AlertedTicket,
-    IbanChanged,
-    StaffAlert,
-    TrialAlert,
-    UrgentTickets,
-)
 from shared.database import read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES, read_translations
 from shared.settings import SettingsInvalid
+from shared.web.support_client import SupportClient
 from tests.alerts.installation import CONSOLE, Installation
 from tests.databases import SetClock
 from tests.sla.story import started

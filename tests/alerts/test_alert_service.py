@@ -8,10 +8,10 @@ import json
 import pytest
 
 from cli.publish import publish_events
+from garant.events import Evidence, TargetStateChanged
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock
-from shared.events import Evidence, TargetStateChanged
 from tests.commands.helper import garant, garant_json, refusal, run
 from tests.status import test_service
 from tests.status.helper import rows

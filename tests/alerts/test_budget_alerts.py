@@ -7,9 +7,9 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
-from shared import events
-from shared.terms.model import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
-from shared.time import HOUR, Instant
+from garant import events
+from garant.terms import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
+from garant.time import HOUR, Instant
 from tests.alerts.installation import Installation, published, words
 from tests.sla.other_terms import promise, publish, uptime
 from tests.sla.story import announced, started, terms_with

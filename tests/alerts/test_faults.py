@@ -2,9 +2,9 @@
 
 import asyncio
 
+from garant import events
 from services.status.alerts import alert_dispatch
 from services.status.runtime import side_tasks
-from shared import events
 from tests.alerts.installation import Installation
 from tests.sla.story import started
 from tests.waiting import until

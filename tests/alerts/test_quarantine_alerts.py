@@ -9,8 +9,8 @@ from services.status.alerts import quarantine_alerts
 from services.status.alerts.alert_api import alert_routes
 from services.support.inbox.store import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
-from shared.contracts.support.client import SupportClient
 from shared.database import read_transaction
+from shared.web.support_client import SupportClient
 from tests.alerts.installation import Installation
 from tests.alerts.test_alert_delivery import add, bodies, emails, hand_over, support
 from tests.databases import SetClock

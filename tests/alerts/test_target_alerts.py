@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from garant import events
+from garant.time import DAY, HOUR, Instant
 from services.status.alerts.pacing import BURST
-from shared import events
-from shared.time import DAY, HOUR, Instant
 from shared.topics import PROBE_TARGETS
 from tests.alerts.installation import Installation, Instance, words
 from tests.sla.story import announced, cancelled, started

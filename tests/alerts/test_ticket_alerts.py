@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from shared import events
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, Instant
+from garant import events
+from garant.terms import BUILT_IN
+from garant.time import DAY, Instant
 from tests.alerts.installation import Installation, published, words
 from tests.sla.story import started
 

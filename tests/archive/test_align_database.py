@@ -12,6 +12,9 @@ import pytest
 from sqlalchemy import Engine
 
 from cli.archive.align_database import align_database
+from garant.errors import InvalidRequest
+from garant.events import BillingEvent, CreditApproved, Event, TicketClosed, TicketWithdrawn
+from garant.time import Instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.issue import issue_through
 from services.billing.invoices.schedule import list_pending_invoices
@@ -27,10 +30,7 @@ from services.support.tickets.ticket_events import record_event as record_ticket
 from shared.database import DatabaseConfig, read_transaction, wall_clock, write_transaction
 from shared.database.event_outbox import EventOutbox
 from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
-from shared.errors import InvalidRequest
-from shared.events import BillingEvent, CreditApproved, Event, TicketClosed, TicketWithdrawn
 from shared.settings import KafkaSettings
-from shared.time import Instant
 from tests.billing.helper import RULES, book, credit, started
 from tests.databases import SetClock, migrated_database
 from tests.ordered_producer import ordered_producer

@@ -21,13 +21,13 @@ from cli.archive.manifest import MANIFEST, read_manifest
 from cli.archive.read_archive import ArchivedJournal, check_files, check_records
 from cli.archive.storage import Storage
 from cli.main import app
-from shared.errors import OperatorError
-from shared.events import CheckOutcome, ProbeResults
-from shared.events.codec import encode
+from garant.errors import OperatorError
+from garant.events import CheckOutcome, ProbeResults
+from garant.events.codec import encode
+from garant.time import DAY, Instant
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.topic_admin import describe_topic_settings, ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY, Instant
 from shared.topics import JOURNAL, PROBE_RESULTS, TERMS_EVENTS, TICKET_EVENTS, TOPICS, UPTIME_CHANGES, Topic
 from tests.archive.s3_server import S3Server
 from tests.audit.test_journal_replay import save_snapshot

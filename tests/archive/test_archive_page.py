@@ -14,9 +14,9 @@ from cli.archive.manifest import ArchivedPartition, Manifest, write_manifest
 from cli.archive.partition_writer import PartitionWriter
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord
 from cli.archive.storage import Storage
-from shared.events import CheckOutcome, ProbeResults, TargetStateChanged
-from shared.events.codec import encode
-from shared.time import MINUTE, Instant, parse_instant
+from garant.events import CheckOutcome, ProbeResults, TargetStateChanged
+from garant.events.codec import encode
+from garant.time import MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, PROBE_RESULTS, UPTIME_CHANGES, Topic
 from tests.audit.example_journal import OUTAGE, credits, journal, october_with_outages
 

@@ -6,14 +6,14 @@ import pytest
 
 from cli.archive.hold_after_restore import hold_after_restore
 from cli.audit.checks.invoice_totals import compare_invoice_totals
+from garant.client import BILLING, SUPPORT
+from garant.client.billing.invoices import GET_HOLD, LIST_INVOICES
+from garant.client.support.backups import REPORT_BACKUP
+from garant.time import HOUR
 from services.billing.app import issue_and_update_gauges
 from services.billing.restore.invoices import confirm_restore
 from services.billing.settings import BillingSettings
-from shared.contracts.billing.invoices import GET_HOLD, LIST_INVOICES
-from shared.contracts.client import BILLING, SUPPORT
-from shared.contracts.support.backups import REPORT_BACKUP
 from shared.database import write_transaction
-from shared.time import HOUR
 from tests.activity import conftest
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit
 from tests.commands.helper import garant, refusal, run

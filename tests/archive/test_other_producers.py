@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from cli.archive.manifest import read_manifest, write_manifest
 from cli.archive.storage import Storage
+from garant.time import DAY
 from shared.kafka.blocking_reader import partition_offsets, read_ranges
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY
 from shared.topics import MAX_RECORD_BYTES, PROBE_RESULTS, TERMS_EVENTS, TICKET_EVENTS
 from tests.archive.test_archive import RESULTS, Garant, archive, garant, other  # noqa: F401 - fixtures
 from tests.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers

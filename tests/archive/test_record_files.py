@@ -13,10 +13,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cli.archive.record_files import ArchivedRecord, RecordWriter, read_records
-from shared.events import CheckOutcome, ProbeResult, ProbeResults
-from shared.events.codec import encode
+from garant.events import CheckOutcome, ProbeResult, ProbeResults
+from garant.events.codec import encode
+from garant.time import MINUTE, Instant
 from shared.kafka.cloudevents import event_headers
-from shared.time import MINUTE, Instant
 from tests.effort import tries
 
 FIRST = 1_798_000_000_000

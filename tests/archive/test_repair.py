@@ -9,21 +9,11 @@ from pathlib import Path
 from cli.archive.manifest import MANIFEST, read_manifest
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
+from garant.time import DAY
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY
 from shared.topics import PROBE_RESULTS, TICKET_EVENTS
-from tests.archive.test_archive import (  # noqa: F401 - fixtures
-    NOW,
-    RESULTS,
-    Garant,
-    archive,
-    everything,
-    garant,
-    one_line,
-    other,
-    put,
-)
+from tests.archive.test_archive import NOW, RESULTS, Garant, archive, everything, garant, one_line, other, put  # noqa: F401 - fixtures
 from tests.faults.two_outages import delete_records
 
 # ruff: noqa: F811 - the fixtures are arguments

@@ -9,11 +9,7 @@ from decimal import Decimal
 from msgspec import Raw
 from msgspec.structs import replace
 
-from services.sla.audit.explain.explanation import Explanation, explain_credit
-from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.events import (
+from garant.events import (
     ClockAdvanced,
     CreditGranted,
     EmittedEvent,
@@ -26,12 +22,16 @@ from shared.events import (
     TargetStateChanged,
     TermsPublished,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.events.origin import ORIGIN
+from garant.money import Amount
+from garant.terms import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
+from garant.time import parse_instant
+from services.sla.audit.explain.explanation import Explanation, explain_credit
+from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN
-from shared.money import Amount
-from shared.terms.model import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
-from shared.time import parse_instant
 
 OUTAGE = "S-1/outage/2026-10-10T00:00:00.000Z"
 UPTIME = "S-1/uptime/2026-10"

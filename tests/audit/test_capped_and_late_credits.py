@@ -15,6 +15,10 @@ from msgspec.structs import replace
 
 from cli.main import app
 from cli.outages.credit_report import credits_as_json
+from garant import events
+from garant import terms as t
+from garant.events.codec import decode_entry_with_event, encode
+from garant.time import HOUR, format_instant
 from services.console.pages.context import PageContext
 from services.console.pages.renderer import read_locale, render_page
 from services.console.screens.credits.explanation import add_explanation
@@ -26,11 +30,7 @@ from services.sla.audit.explain.request_sums import RequestSum
 from services.sla.checkpoints import store
 from services.sla.checkpoints.contents import credit_state
 from services.sla.checkpoints.writer import update_checkpoints
-from shared import events
-from shared.events.codec import decode_entry_with_event, encode
 from shared.figures.gaps import read_basis
-from shared.terms import model as t
-from shared.time import HOUR, format_instant
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.audit.example_journal import journal
 from tests.audit.test_checkpoints import record, send

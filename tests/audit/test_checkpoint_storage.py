@@ -9,15 +9,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from garant.events import TargetsObserved
+from garant.time import DAY, HOUR, Instant, format_instant, parse_instant
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.checkpoints import keeper, store, writer
 from services.sla.checkpoints.store import CheckpointStore, Listed, Reach, Stored, open_store
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
-from shared.events import TargetsObserved
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_reader import TopicReader
-from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 from tests.audit.example_journal import OUTAGE, changed, journal, started
 from tests.audit.test_checkpoints import RECORDS, catalog_of, kept_pieces, listed_keys, record, send

@@ -13,6 +13,20 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.main import app
+from garant.events import (
+    ClockAdvanced,
+    CreditGranted,
+    DowntimeCorrected,
+    MaintenanceAnnounced,
+    Source,
+    SubscriptionChanged,
+    TargetsObserved,
+    TicketOpened,
+    WorkLogged,
+)
+from garant.events.codec import encode, encode_entry
+from garant.money import Amount
+from garant.time import DAY, HOUR, Instant, format_instant, parse_instant
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.explain.present_explanation import explain_present
@@ -27,21 +41,7 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
 from services.sla.runtime.state_store import Piece
-from shared.events import (
-    ClockAdvanced,
-    CreditGranted,
-    DowntimeCorrected,
-    MaintenanceAnnounced,
-    Source,
-    SubscriptionChanged,
-    TargetsObserved,
-    TicketOpened,
-    WorkLogged,
-)
-from shared.events.codec import encode, encode_entry
 from shared.kafka.blocking_reader import read_topic
-from shared.money import Amount
-from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from shared.topics import CREDITS, JOURNAL, SLA_STATE, TOPIC_OF
 from tests.audit.example_journal import (
     OUTAGE,

@@ -4,6 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.credit_totals import CreditTotals
+from garant.events.codec import decode_event, decode_line
+from garant.events.count_batches import batch_counts
+from garant.time import MINUTE, SECOND
 from services.sla.audit.evidence.comparison import find_changes
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
@@ -15,9 +18,6 @@ from services.sla.checkpoints.credit_revisions import replay_records
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.events.codec import decode_event, decode_line
-from shared.events.count_batches import batch_counts
-from shared.time import MINUTE, SECOND
 from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import record
 from tests.audit.test_evidence import Entries

@@ -14,6 +14,12 @@ from msgspec.structs import replace
 
 from cli.audit.replay import journal_entries, late_facts_of_file, replay_lines
 from cli.main import app
+from garant import events
+from garant.client.status.late_facts import for_customer
+from garant.events.origin import ORIGIN
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
+from garant.time import HOUR, Instant
 from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
 from services.sla.figures.replica import JournalReplica
@@ -21,14 +27,8 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.availability import SubscriptionView, availability_between, known_until
 from services.sla.projections.promises.outages import find_outages
-from shared import events
-from shared.contracts.status.late_facts import for_customer
-from shared.events.terms import terms_event
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import partition_of
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
-from shared.time import HOUR, Instant
 from shared.topics import JOURNAL
 from tests.effort import tries
 from tests.oracle.random_histories import history

@@ -15,16 +15,16 @@ from pypdf import PdfWriter
 
 from cli.audit.replay import journal_entries
 from cli.main import app
+from garant.events.codec import encode, encode_entry
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, Plan
 from services.sla.audit.evidence.comparison import find_changes
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.evidence.signed_files import read_signed_file
 from services.sla.figures.monthly_list import list_month
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.events.codec import encode, encode_entry
-from shared.events.terms import terms_event
 from shared.security.signatures import public_pem, sign
-from shared.terms.model import BUILT_IN, Plan
 from tests.audit.test_evidence import Entries, edge_history
 from tests.effort import tries
 from tests.oracle.random_histories import history

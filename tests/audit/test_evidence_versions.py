@@ -10,16 +10,16 @@ from zoneinfo import ZoneInfo
 import pytest
 from msgspec.structs import replace
 
+from garant.events.codec import encode, encode_entry
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit
 from services.sla.audit.evidence import replay_file
 from services.sla.figures import monthly_list
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION
 from shared import calendar
-from shared.events.codec import encode, encode_entry
-from shared.events.terms import terms_event
 from shared.security.signatures import sign
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit
 from tests.audit.python314_histories import FOLDER, HISTORIES, JournalEntries
 from tests.audit.test_evidence_check import KEY, OUTAGE, check, evidence, signed_list, with_old_event
 from tests.sla.story import Story, announced, changed, close_month, corrected, instant, november, started

@@ -17,9 +17,7 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
 from cli.publish import publish_events
-from services.sla.audit.explain.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
-from services.sla.checkpoints.credit_revisions import JournalledEvent
-from shared.events import (
+from garant.events import (
     Check,
     CheckOutcome,
     Event,
@@ -28,10 +26,12 @@ from shared.events import (
     TargetDeclared,
     TargetStateChanged,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.time import MINUTE, Instant, parse_instant
+from services.sla.audit.explain.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
+from services.sla.checkpoints.credit_revisions import JournalledEvent
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.settings import KafkaSettings
-from shared.time import MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, PROBE_RESULTS
 from tests.audit.conftest import Publish
 from tests.audit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages

@@ -12,11 +12,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
-from services.sla.audit.explain.explanation import CreditNotInJournal, Explanation, explain_credit
-from services.sla.audit.format_values import format_fraction, format_local_time
-from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
-from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.events import (
+from garant.events import (
     ClockAdvanced,
     DowntimeCorrected,
     Event,
@@ -26,10 +22,14 @@ from shared.events import (
     SubscriptionCancelled,
     TargetsObserved,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.money import Amount, round_half_up
+from garant.time import HOUR, Instant, parse_instant
+from services.sla.audit.explain.explanation import CreditNotInJournal, Explanation, explain_credit
+from services.sla.audit.format_values import format_fraction, format_local_time
+from services.sla.checkpoints.credit_revisions import CreditRevision, replay_records
+from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.locales.durations import format_duration
-from shared.money import Amount, round_half_up
-from shared.time import HOUR, Instant, parse_instant
 from tests.audit.example_journal import (
     BECAUSE,
     OUTAGE,

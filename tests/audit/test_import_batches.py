@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.credit_totals import CreditTotals
+from garant.time import MINUTE, SECOND
 from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
 from services.sla.audit.explain.explanation import explain_credit
@@ -14,7 +15,6 @@ from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.time import MINUTE, SECOND
 from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import record
 from tests.audit.test_evidence import Entries, facts_in

@@ -14,6 +14,8 @@ from sqlalchemy import Engine
 
 from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
+from garant.events import ClockAdvanced, CreditGranted
+from garant.events.codec import encode_state
 from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.explain.quick_explanation import explain_from_snapshot, explain_progressively
 from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
@@ -21,8 +23,6 @@ from services.sla.projections.engine.history import STATE_VERSION, History, exte
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
-from shared.events import ClockAdvanced, CreditGranted
-from shared.events.codec import encode_state
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, SLA_STATE, TOPIC_OF

@@ -12,6 +12,14 @@ from msgspec.structs import replace
 
 from cli.audit.replay import journal_entries, late_facts_of_file
 from cli.main import app
+from garant import events
+from garant.client.status.late_facts import FieldChange
+from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
+from garant.events.count_batches import batch_counts
+from garant.events.terms import terms_event
+from garant.money import format_amount
+from garant.terms import BUILT_IN_UPTIME, Claim, Exact, LateCredit, Plan, RepeatedMisses, Termination
+from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.audit.evidence.results import Results
 from services.sla.figures.responses import response_outcome
 from services.sla.late_facts import rebuild
@@ -21,18 +29,10 @@ from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.engine.tickets import Tickets
-from shared import events
 from shared.calendar import local_date
-from shared.contracts.status.late_facts import FieldChange
-from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
-from shared.events.count_batches import batch_counts
-from shared.events.terms import terms_event
 from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
 from shared.locales.locale import LANGUAGES
-from shared.money import format_amount
-from shared.terms.model import BUILT_IN_UPTIME, Claim, Exact, LateCredit, Plan, RepeatedMisses, Termination
-from shared.time import HOUR, MINUTE, parse_instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history

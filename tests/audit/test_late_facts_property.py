@@ -15,6 +15,9 @@ from msgspec import to_builtins
 from msgspec.structs import asdict, replace
 
 from cli.audit.replay import journal_entries
+from garant import events
+from garant.events.codec import decode_entry_with_event
+from garant.time import DAY, Instant
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.late_facts.rule import GRACE_MS
@@ -22,10 +25,7 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
-from shared import events
 from shared.calendar import day_start, local_date
-from shared.events.codec import decode_entry_with_event
-from shared.time import DAY, Instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history

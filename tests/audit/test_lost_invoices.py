@@ -3,8 +3,8 @@
 from datetime import date
 
 from cli.audit.checks.deductions import check_deductions
+from garant.money import Amount
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice
-from shared.money import Amount
 from tests.audit.test_checkpoints import garant
 from tests.billing.helper import RULES, Billing, credit
 from tests.databases import SetClock

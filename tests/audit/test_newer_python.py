@@ -16,6 +16,10 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, func, insert, select
 
 from cli.main import app
+from garant.errors import Conflict
+from garant.events import SubscriptionChanged
+from garant.events.codec import decode_credit, decode_emitted_event, decode_entry, encode, encode_entry
+from garant.money import Amount, format_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.holds.release import list_held_credits
@@ -29,12 +33,8 @@ from services.sla.audit.explain.quick_explanation import explain_progressively
 from services.sla.runtime.newer_python import acceptance_may_differ, find_divergence
 from services.sla.runtime.state_store import StateStore
 from shared.database import read_transaction, write_transaction
-from shared.errors import Conflict
-from shared.events import SubscriptionChanged
-from shared.events.codec import decode_credit, decode_emitted_event, decode_entry, encode, encode_entry
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.publish import service_broker
-from shared.money import Amount, format_amount
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
 from tests.audit.conftest import Publish

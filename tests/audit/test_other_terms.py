@@ -13,13 +13,13 @@ from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
 from cli.outages.credit_report import credits_as_json, print_credits
+from garant import terms as t
+from garant.events.codec import decode_entry_with_event, encode
+from garant.time import HOUR, MINUTE, format_instant
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explain.explanation import OVER_LIMIT
 from services.sla.audit.terms_comparison import Figures, sum_up_partition
-from shared.events.codec import decode_entry_with_event, encode
-from shared.terms import model as t
-from shared.time import HOUR, MINUTE, format_instant
 from tests.audit.example_journal import explanation
 from tests.audit.test_what_if import JournalInMemory, amounts, month_with_outage, what_if
 from tests.figures.test_built_in_terms import moved_in

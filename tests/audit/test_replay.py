@@ -14,7 +14,7 @@ from click.testing import CliRunner, Result
 
 from cli.audit.replay import InvalidLine, replay_lines
 from cli.main import app
-from shared.events.codec import encode
+from garant.events.codec import encode
 from tests.sla.story import Story, close_month, corrected, november, started
 
 GOLDEN = Path(__file__).parent / "golden"

@@ -11,9 +11,7 @@ from msgspec.structs import replace
 
 from cli.audit.checks.state_changes import compare_states
 from cli.audit.checks.topic_source import Snapshot
-from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
-from services.sla.projections.states.uptime_projection import apply_probe_event
-from shared.events import (
+from garant.events import (
     Check,
     CheckOutcome,
     DowntimeCorrected,
@@ -22,9 +20,11 @@ from shared.events import (
     TargetsObserved,
     TargetStateChanged,
 )
-from shared.events.codec import decode_event, encode
+from garant.events.codec import decode_event, encode
+from garant.time import HOUR, MINUTE, Instant, format_instant, parse_instant
+from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
+from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.kafka.blocking_reader import Record
-from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 from shared.topics import PROBE_RESULTS
 from tests.effort import tries
 

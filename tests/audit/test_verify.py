@@ -20,16 +20,16 @@ from sqlalchemy import Engine, text
 
 from cli.audit.checks.verification import WHAT_TO_DO
 from cli.main import app
+from garant.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
+from garant.events.codec import encode
+from garant.terms import BUILT_IN
 from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.database import write_transaction
-from shared.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import Record
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
 from shared.topics import CREDITS, JOURNAL, MONTHS, NOTICES, TOPIC_OF
 from tests.audit.conftest import Publish
 from tests.audit.example_journal import emitted_events, journal, october_with_outages

@@ -16,11 +16,11 @@ from msgspec.structs import replace
 
 from cli.audit.replay_progress import ReplayProgress
 from cli.main import app
+from garant.errors import OperatorError
+from garant.events import FirstResponseSent, TicketOpened
+from garant.events.codec import encode
+from garant.terms import BUILT_IN, Allowances, Exact, Terms
 from services.sla.audit.terms_comparison import Figures, compare_terms
-from shared.errors import OperatorError
-from shared.events import FirstResponseSent, TicketOpened
-from shared.events.codec import encode
-from shared.terms.model import BUILT_IN, Allowances, Exact, Terms
 from shared.terms.versions import TermsVersion
 from tests.audit.test_partition_replay import JournalInMemory
 from tests.sla.story import Story, close_month, instant, november, published, started, terms_with

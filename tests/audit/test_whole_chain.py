@@ -16,6 +16,9 @@ from cli.archive.read_archive import read_since
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
+from garant.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
+from garant.events.codec import decode_probe_event, encode, encode_entry
+from garant.money import Amount
 from services.billing.credits.ledger import book_credit
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
@@ -25,12 +28,9 @@ from services.sla.projections.states.state_codec import STATE_VERSION, encode_st
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.state_store import StateStore
 from shared.database import migrate, open_engine, wall_clock, write_transaction
-from shared.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
-from shared.events.codec import decode_probe_event, encode, encode_entry
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import partition_of
 from shared.kafka.publish import service_broker
-from shared.money import Amount
 from shared.topics import (
     BILLING_CREDITS,
     JOURNAL,

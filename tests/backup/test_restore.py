@@ -13,9 +13,9 @@ from sqlalchemy import NullPool, create_engine
 from cli.archive.storage import Storage
 from cli.backup import databases, dumps
 from cli.local.ports import free_port
+from garant.client import SUPPORT
+from garant.client.support.backups import GET_BACKUPS
 from services.billing.tables import BILLING_DATABASE
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.backups import GET_BACKUPS
 from tests.archive.conftest import s3  # noqa: F401
 from tests.garant_up import garant_in, new_environment, running, running_with_history
 from tests.upgrade.releases import database_settings, empty_databases, unpack

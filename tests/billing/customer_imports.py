@@ -10,18 +10,18 @@ from click.testing import Result
 from fastapi import FastAPI
 from sqlalchemy import Engine
 
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.time import DAY
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
 from shared.terms.plan_names import fetch_plans
-from shared.time import DAY
 from tests.billing.helper import Billing
 from tests.billing.seller import rules_with_seller
 from tests.commands.helper import TOKEN, run, serve_api

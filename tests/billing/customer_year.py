@@ -9,10 +9,10 @@ from __future__ import annotations
 from datetime import date
 from typing import Protocol
 
+from garant.money import format_amount
+from garant.time import parse_instant
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
-from shared.money import format_amount
-from shared.time import parse_instant
 from tests.billing.helper import Billing, credit
 
 GRANTED = "27.93"

@@ -12,6 +12,21 @@ from typing import Concatenate, ParamSpec, TypeVar
 import pytest
 from sqlalchemy import Connection, Engine
 
+from garant.events import (
+    Credit,
+    CreditAdjusted,
+    CreditGranted,
+    JournalPosition,
+    MonthClosed,
+    QuotaRestored,
+    QuotaWarned,
+    SubscriptionCancelled,
+    SubscriptionChanged,
+    SubscriptionStarted,
+    start_event_type,
+)
+from garant.events.codec import encode
+from garant.money import format_amount, parse_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
@@ -27,21 +42,6 @@ from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE
 from shared.database import Clock, read_transaction
-from shared.events import (
-    Credit,
-    CreditAdjusted,
-    CreditGranted,
-    JournalPosition,
-    MonthClosed,
-    QuotaRestored,
-    QuotaWarned,
-    SubscriptionCancelled,
-    SubscriptionChanged,
-    SubscriptionStarted,
-    start_event_type,
-)
-from shared.events.codec import encode
-from shared.money import format_amount, parse_amount
 from tests.databases import KINDS, SetClock, migrated_database
 
 RULES = BillingSettings().rules

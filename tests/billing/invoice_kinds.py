@@ -9,6 +9,10 @@ from typing import Any
 
 from msgspec import structs
 
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.money import format_amount, parse_amount
+from garant.time import HOUR
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.parties import rates_for
 from services.billing.customers.vat import VatRate
@@ -19,11 +23,7 @@ from services.billing.invoices.documents.document import (
     write_invoice,
 )
 from services.billing.invoices.draft import PriceChange, draft_invoice
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from shared.locales.locale import Language
-from shared.money import format_amount, parse_amount
-from shared.time import HOUR
 
 SELLER = """\
 name: Beispiel Software AG

@@ -6,6 +6,8 @@ from datetime import date, timedelta
 
 from sqlalchemy import insert
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.money import format_amount
 from services.billing.invoices.issue import issue_through
 from services.billing.invoices.store import list_invoices
 from services.billing.invoices.unsettled import list_unsettled
@@ -13,8 +15,6 @@ from services.billing.invoices.waiting_terms import decide_waiting_terms
 from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import import_holds
 from shared.database import write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.money import format_amount
 from tests.billing.helper import RULES, credit
 
 IDS = [f"S-{number}" for number in range(10)]

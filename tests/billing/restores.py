@@ -8,6 +8,8 @@ from contextlib import closing
 from msgspec import json
 from sqlalchemy import Engine, select
 
+from garant.events import Credit
+from garant.events.codec import encode
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.database import (
@@ -19,8 +21,6 @@ from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import write_transaction
 from shared.database.event_outbox import EventOutbox
 from shared.database.outbox_check import PublishedEvent
-from shared.events import Credit
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import Record
 from tests.billing.helper import RULES, Billing
 from tests.databases import SetClock

@@ -6,15 +6,15 @@ from pathlib import Path
 
 from msgspec import structs
 
+from garant.client.billing.customers import Customer
+from garant.money import format_amount
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.documents.document import InvoiceDocument
 from services.billing.invoices.store import Invoice, read_document
-from shared.contracts.billing.customers import Customer
 from shared.database import write_transaction
-from shared.money import format_amount
 from tests.billing.helper import RULES, Billing, month_closed
 from tests.billing.invoice_kinds import SELLER
 

@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 from pydantic import SecretStr
 
 from cli.local.ports import free_port
+from garant.client import send_request
 from services.billing.app import serve
 from services.billing.settings import BillingSettings
-from shared.contracts.client import send_request
 from shared.settings import KafkaSettings
 from tests.waiting import WITHIN_S
 

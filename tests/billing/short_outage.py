@@ -4,9 +4,9 @@ import asyncio
 from datetime import date
 
 from cli.publish import publish_events
-from shared.events import TargetObserved, TargetStateChanged
-from shared.events.terms import terms_event
-from shared.time import parse_instant
+from garant.events import TargetObserved, TargetStateChanged
+from garant.events.terms import terms_event
+from garant.time import parse_instant
 from tests.billing.helper import started
 
 STATES = {"2025-10-01T00:00:00Z": "up", "2025-11-10T00:00:00Z": "down", "2025-11-10T02:00:00Z": "up"}

@@ -10,18 +10,18 @@ from types import SimpleNamespace
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from fastapi.testclient import TestClient
 
+from garant import events
+from garant.client import STATUS
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
 from services.sla.figures.replica import JournalReplica
 from services.status.figures.account_api import account_routes
-from shared import events
-from shared.contracts.client import STATUS
-from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
 from shared.security.signatures import sign
 from shared.web.api import new_api
+from shared.web.support_client import SupportClient
 from tests.billing.helper import RULES
 from tests.commands import helper as commands
 from tests.sla.story import Story, instant

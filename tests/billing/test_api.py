@@ -9,10 +9,10 @@ import pytest
 from fastapi.testclient import TestClient
 from msgspec import structs
 
+from garant.events.restatements import FIRST_RESTATED_INDEX
+from garant.money import Amount
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.settings import BillingSettings
-from shared.events.restatements import FIRST_RESTATED_INDEX
-from shared.money import Amount
 from shared.settings import SettingsInvalid
 from tests.billing.helper import ON_BOTH, Billing, credit, month_closed
 

@@ -9,6 +9,11 @@ from msgspec import structs
 from sqlalchemy import delete, event, func, insert, select, text, update
 from sqlalchemy.exc import OperationalError
 
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.events import SubscriptionChanged
+from garant.terms import BUILT_IN
+from garant.time import DAY, HOUR
 from services.billing.backlog import read_backlog
 from services.billing.customers.seller.store import store_seller
 from services.billing.customers.store import delete_customer, put_customer
@@ -27,12 +32,7 @@ from services.billing.tables import (
     ledger_entries,
 )
 from services.billing.transfers.jobs import plan_transfers
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from shared.database import write_transaction
-from shared.events import SubscriptionChanged
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.random_steps import IDS, hold, random_steps
 from tests.billing.restores import Restorable

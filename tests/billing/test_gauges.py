@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from garant.time import HOUR, MINUTE, Instant
 from services.billing import metrics
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
-from shared.time import HOUR, MINUTE, Instant
 from tests.billing.helper import ON_BOTH, Billing, credit
 
 

@@ -14,6 +14,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import Engine, select
 
+from garant.events import SubscriptionCancelled
+from garant.money import Amount, format_amount
+from garant.time import DAY, Instant
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
@@ -21,9 +24,6 @@ from services.billing.invoices.preview import deductible_credits
 from services.billing.invoices.store import list_invoices
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import ledger_entries, limit_checks
-from shared.events import SubscriptionCancelled
-from shared.money import Amount, format_amount
-from shared.time import DAY, Instant
 from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.databases import SetClock
 

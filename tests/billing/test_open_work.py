@@ -6,6 +6,7 @@ import pytest
 from msgspec import structs
 from sqlalchemy import delete, insert, select, text, update
 
+from garant.time import DAY, HOUR, parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
@@ -25,7 +26,6 @@ from services.billing.summaries import read_summaries
 from services.billing.tables import APPEND_ONLY, credit_transfers, import_holds, ledger_entries, metadata
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
-from shared.time import DAY, HOUR, parse_instant
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.random_steps import IDS, hold, random_steps
 from tests.billing.seller import close_month, move_to, rules_with_seller

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
+from garant.events import SubscriptionCancelled, SubscriptionChanged
+from garant.events.codec import encode
+from garant.events.origin import ORIGIN
+from garant.money import Amount
 from services.billing.subscriptions.published import store_published
 from services.billing.subscriptions.store import read_events, record_event
 from services.billing.tables import EVENT_OUTBOX
 from shared.database import wall_clock
 from shared.database.outbox_check import compare_with_log
-from shared.events import SubscriptionCancelled, SubscriptionChanged
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import Record, read_topic
-from shared.kafka.cloudevents import ORIGIN
-from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS
 from tests import librdkafka

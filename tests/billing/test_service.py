@@ -20,6 +20,9 @@ from structlog.testing import capture_logs
 
 from cli.archive.align_database import align_database
 from cli.local.ports import free_port
+from garant.events import SubscriptionCancelled
+from garant.events.codec import decode_billing_event, encode
+from garant.events.origin import ORIGIN
 from services.billing import metrics
 from services.billing.app import serve
 from services.billing.invoices.store import list_invoices
@@ -35,20 +38,10 @@ from shared.database import (
 )
 from shared.database.consumer_offsets import read_offsets
 from shared.database.outbox_check import DatabaseOutOfSync
-from shared.events import SubscriptionCancelled
-from shared.events.codec import decode_billing_event, encode
 from shared.kafka.blocking_reader import Record, read_topic
-from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
+from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.settings import KafkaSettings
-from shared.topics import (
-    BILLING_CREDITS,
-    CREDITS,
-    DEAD_LETTERS,
-    MONTHS,
-    QUOTA,
-    SUBSCRIPTION_EVENTS,
-    Topic,
-)
+from shared.topics import BILLING_CREDITS, CREDITS, DEAD_LETTERS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import billing_database, book, credit, month_closed, quota_warning, started
 from tests.billing.restores import Restorable
 from tests.billing.service import Service, make_settings, run_service, wait_for

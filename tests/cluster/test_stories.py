@@ -6,10 +6,10 @@ import re
 
 import httpx2 as httpx
 
+from garant.events import MaintenanceAnnounced
+from garant.events.codec import encode
+from garant.time import Instant
 from services.sla.checkpoints.store import INTERVAL
-from shared.events import MaintenanceAnnounced
-from shared.events.codec import encode
-from shared.time import Instant
 from tests.cluster.installed import DEMO, SUMMARY, Installation
 
 PUBLISH = (

@@ -17,7 +17,7 @@ from click.testing import CliRunner, Result
 from fastapi import FastAPI
 
 from cli.main import app
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 TOKEN = secrets.token_urlsafe()
 

@@ -11,11 +11,12 @@ from threading import Thread
 import pytest
 from pydantic import SecretStr
 
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, send_request
+from garant.client.tokens import Token, TokenMissing
 from services.billing.settings import BillingSettings
 from services.status.settings import StatusSettings
 from services.support.settings import SupportSettings
-from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused, send_request
-from shared.security.tokens import Token, TokenMissing, caller_token, service_token
+from shared.security.tokens import caller_token, service_token
 
 NO_TOKEN = SecretStr("")
 

@@ -77,7 +77,7 @@ def test_lists_are_whole_however_many_pages_they_have(
 ) -> None:
     for number in range(5):
         garant(f"subscription start S-{number}", *SOLD, "1200.00")
-    monkeypatch.setattr("shared.contracts.client._PAGE", 2)
+    monkeypatch.setattr("garant.client._PAGE", 2)
     garant("invoice issue --through 2025-01-01")
     assert len(garant_json("invoice list")) == 5
     assert len(garant("subscription list").splitlines()) == 1 + 5

@@ -8,13 +8,13 @@ import pytest
 
 from cli.audit.checks.published_changes import read_changes
 from cli.publish import Unpublishable, publish_events, publish_lines, read_events
+from garant.events import ImportBatch, RequestsCounted, terms_event
+from garant.events.codec import decode_event, encode
+from garant.events.count_batches import is_backfill
+from garant.time import HOUR, MINUTE, SECOND, Instant
 from services.sla.projections import rules_version
 from shared.clock import wall_clock
-from shared.events import ImportBatch, RequestsCounted, terms_event
-from shared.events.codec import decode_event, encode
-from shared.events.count_batches import is_backfill
 from shared.kafka.permissions import permission_missing
-from shared.time import HOUR, MINUTE, SECOND, Instant
 from shared.topics import JOURNAL, MONTHS, UPTIME_CHANGES
 from tests.sla.other_terms import promise, uptime
 from tests.sla.projections.measures.test_failed_requests import counted

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from garant.events import Source
 from services.support.api import build_api
 from services.support.installation.rejections.rejection import describe_rejection
 from services.support.installation.rejections.store import store_rejections
 from services.support.settings import SupportSettings
 from shared.database import wall_clock
-from shared.events import Source
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.support.helper import support_database
 

@@ -12,13 +12,13 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, event
 
+from garant.terms import BUILT_IN
 from services.support.api import build_api
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support
-from shared.terms.model import BUILT_IN
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.stored_terms import store_terms
 from tests.support.helper import (

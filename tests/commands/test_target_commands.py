@@ -14,8 +14,8 @@ from fastapi import FastAPI
 
 from cli.commands.terms import read_terms
 from cli.publish import read_events
-from shared.events import Event, MaintenanceAnnounced, MaintenanceCancelled
-from shared.terms.model import BUILT_IN
+from garant.events import Event, MaintenanceAnnounced, MaintenanceCancelled
+from garant.terms import BUILT_IN
 from tests.commands.helper import garant, refusal, run, serve_api
 
 CONFIGURATION = """

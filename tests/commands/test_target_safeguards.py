@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from fastapi import FastAPI
 
+from garant.errors import OperatorError
 from services.billing.api import build_api
-from shared.errors import OperatorError
 from shared.targets.address import check_of_address, read_target_address
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, run, serve_api

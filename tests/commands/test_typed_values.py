@@ -11,7 +11,7 @@ import pytest
 from cli.commands.options import LANGUAGES
 from cli.commands.page_texts import texts_by_language
 from cli.commands.typed_values import ADDRESS, AMOUNT, COUNTRY, DATE, INSTANT, MINUTES, SECONDS, SENDER, URL
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from tests.commands.reference import all_commands
 
 

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pydantic import SecretStr
 
 from cli.audit.checks.deductions import compare_deductions
+from garant.money import Amount
 from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,
@@ -18,7 +19,6 @@ from services.billing.transfers.connectors.connector import (
 )
 from services.billing.transfers.connectors.stripe.connector import StripeConnector
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
-from shared.money import Amount
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing
 from tests.billing.transfers.test_connectors import transfer

@@ -11,6 +11,8 @@ from sqlalchemy import update
 
 from cli.audit.checks.deductions import check_deductions
 from cli.audit.checks.verification import WHAT_TO_DO
+from garant.money import parse_amount
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.billing.api import build_api
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
@@ -23,9 +25,7 @@ from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.schedule import retry_transfers
 from services.billing.transfers.store import count_problems, list_transfers
 from shared.database import write_transaction
-from shared.money import parse_amount
 from shared.settings import SettingsInvalid
-from shared.time import DAY, HOUR, MINUTE, Instant
 from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.connectors.stripe_account import StripeAccount

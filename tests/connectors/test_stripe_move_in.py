@@ -12,9 +12,9 @@ import pytest
 from playwright.sync_api import expect
 
 from cli.local.run_state import read_run
+from garant.client import BILLING, SUPPORT
+from garant.money import round_half_up
 from shared.calendar import local_date, term_of
-from shared.contracts.client import BILLING, SUPPORT
-from shared.money import round_half_up
 from tests.broker import new_prefix
 from tests.connectors.stripe_account import StripeAccount
 from tests.console.conftest import console_address, find_accessibility_problems, signed_in

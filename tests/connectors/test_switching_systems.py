@@ -4,12 +4,12 @@ import pytest
 from sqlalchemy import update
 
 from cli.audit.checks.deductions import DeductionCheck, check_deductions
+from garant.money import Amount
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import SystemUnreachable
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
-from shared.money import Amount
 from tests.billing.helper import CREDIT, ON_BOTH, credit
 from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 from tests.connectors.stripe_account import StripeAccount

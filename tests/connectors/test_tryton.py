@@ -19,14 +19,14 @@ from pydantic import SecretStr
 
 from cli.audit.checks.deductions import compare_deductions
 from cli.local.ports import free_port
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.tryton.client import TrytonClient, encode_date
 from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
 from services.billing.transfers.connectors.tryton.diagnosis import diagnose
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
-from shared.money import Amount
-from shared.time import Instant
 from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing, credit

@@ -10,6 +10,7 @@ import threading
 import pytest
 from msgspec.structs import replace
 
+from garant.time import DAY, MINUTE
 from services.support import metrics
 from services.support.gauges import update_poll_gauge
 from services.support.help_desks.apply_ticket import apply_ticket
@@ -18,7 +19,6 @@ from services.support.help_desks.zendesk.diagnosis import diagnose
 from services.support.help_desks.zendesk.source import Source
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
-from shared.time import DAY, MINUTE
 from tests.connectors.zendesk_account import LOGIN, ZendeskAccount
 from tests.connectors.zendesk_openapi import load_checker
 from tests.support.conftest import api_clock, clock, database, engine, http, url

@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, ConsoleMessage, Page
 
 from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
-from shared.contracts.client import send_request
+from garant.client import send_request
 from tests.accessibility import find_violations
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.garant_up import new_environment, running

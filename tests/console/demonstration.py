@@ -11,9 +11,9 @@ from urllib.parse import quote
 import httpx2 as httpx
 
 from cli.local.ports import HOST
+from garant.client import BILLING, STATUS, SUPPORT
 from services.console.access.people import LOCAL_PEOPLE
 from services.console.screens.credits.screen import address_of
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.locales.locale import LANGUAGES
 from tests.console.console import OWN, form_token
 from tests.console.crawler import Page, crawl, find_route, signed_in_client

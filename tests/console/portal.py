@@ -7,6 +7,7 @@ import re
 from fastapi.testclient import TestClient
 from sqlalchemy import delete
 
+from garant.home import home_folder
 from services.console.portal.app import build_app
 from services.console.portal.customer_request import read_session
 from services.console.portal.sessions import Contact, Session
@@ -14,7 +15,6 @@ from services.console.portal.settings import PortalSettings
 from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 from tests.console.console import OWN
 from tests.waiting import eventually

@@ -16,6 +16,10 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.client import STATUS, SUPPORT
+from garant.client.billing.customers import Customer
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from services.billing.api import build_api as build_billing
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.customers.store import put_customer
@@ -29,14 +33,10 @@ from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from services.status.settings import DATABASE as STATUS_DATABASE
 from services.support.api import build_api as build_support
-from shared import events
-from shared.contracts.billing.customers import Customer
-from shared.contracts.client import STATUS, SUPPORT
-from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from shared.topics import CREDITS, JOURNAL
 from shared.web.api import add_portal_routes, new_api
+from shared.web.support_client import SupportClient
 from tests.audit.test_evidence import Entries
 from tests.billing.helper import Billing, billing_database
 from tests.billing.seller import rules_with_seller

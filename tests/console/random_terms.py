@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 import msgspec
 
-from shared.terms.model import WEEKDAYS, Terms
+from garant.terms import WEEKDAYS, Terms
 
 SEVERITIES = ("down", "serious", "moderate", "limited")
 NAMES = (

@@ -14,8 +14,8 @@ from typing import Any
 from playwright.sync_api import Page, expect, sync_playwright
 
 from cli.local.ports import HOST
+from garant.client import BILLING, SUPPORT, quote_path
 from services.console.staff.screen import find_screens
-from shared.contracts.client import BILLING, SUPPORT, quote_path
 from tests.console.conftest import console_address
 from tests.console.demonstration import ask_for_link
 from tests.garant_up import running_with_history

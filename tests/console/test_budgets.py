@@ -9,13 +9,13 @@ from functools import partial
 import pytest
 from playwright.sync_api import expect
 
+from garant.client import STATUS
+from garant.events import SubscriptionChanged, TargetDeclared
 from services.status.figures.account_api import consequence_routes
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
-from shared.contracts.client import STATUS
-from shared.events import SubscriptionChanged, TargetDeclared
 from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in

@@ -9,7 +9,7 @@ from fastapi import FastAPI
 from fastapi.responses import Response
 
 from cli.local.ports import HOST, free_port
-from shared.time import DAY, format_instant
+from garant.time import DAY, format_instant
 from tests.commands.helper import serve_api
 from tests.console.console import new_console, sign_in
 from tests.status.helper import clock as clock_at

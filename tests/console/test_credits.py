@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from garant.client import BILLING, quote_path
+from garant.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
+from garant.events.codec import encode
+from garant.time import DAY, HOUR, Instant, format_instant, parse_instant
 from shared.calendar import add_months, day_start, month_of
-from shared.contracts.client import BILLING, quote_path
-from shared.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
-from shared.events.codec import encode
-from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.garant_up import garant_in

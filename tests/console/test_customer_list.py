@@ -7,13 +7,13 @@ import pytest
 from fastapi import FastAPI, Response
 from playwright.sync_api import expect
 
+from garant.client import BILLING, RequestRefused
 from services.billing.api import build_api as build_billing
 from services.billing.subscriptions.store import record_event
 from services.console.lookups.customers import Customers
 from services.console.screens.customers.customer_rows import build_rows, sort_rows
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
-from shared.contracts.client import BILLING, RequestRefused
 from tests.billing.helper import RULES, billing_database, started
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in

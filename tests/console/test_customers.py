@@ -12,14 +12,14 @@ import pytest
 from fastapi import FastAPI, Response
 from playwright.sync_api import Browser, Page, Route, expect
 
+from garant.client import BILLING, SUPPORT
+from garant.terms import BUILT_IN
 from services.billing.api import build_api as build_billing_api
 from services.console.staff.request import NOTICE_COOKIE
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.calendar import local_date
 from shared.clock import wall_clock
-from shared.contracts.client import BILLING, SUPPORT
-from shared.terms.model import BUILT_IN
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in

@@ -13,6 +13,10 @@ from sqlalchemy import select
 from cli.commands.staff import app as staff_command
 from cli.platform.check_outside import _diagnose_links
 from cli.platform.check_settings import ServiceInputs
+from garant.client import SUPPORT
+from garant.client.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
+from garant.errors import Conflict, NotFound
+from garant.time import HOUR, MINUTE
 from services.console.access.email_sign_in import while_unchanged
 from services.console.access.roles import roles_of
 from services.console.settings import ConsoleSettings, SignInMissing
@@ -22,12 +26,8 @@ from services.support.installation.backups.review import start_review
 from services.support.installation.sign_in import links
 from services.support.installation.staff import staff_access
 from services.support.tables import outgoing_emails
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.requests.staff import StaffLinkRequest, StaffLinkUse
-from shared.contracts.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
 from shared.database import wall_clock, write_transaction
-from shared.errors import Conflict, NotFound
-from shared.time import HOUR, MINUTE
+from shared.requests.support.staff import StaffLinkRequest, StaffLinkUse
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import OWN, form_token, new_console, sign_in

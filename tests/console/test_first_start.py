@@ -7,13 +7,12 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
+from garant.client import SUPPORT
 from services.billing.api import build_api
 from services.billing.invoices.documents.document import invoice_locale
 from services.billing.tables import BRANDS
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
-from shared.contracts.client import SUPPORT
-from shared.contracts.support.client import SupportClient
 from shared.database import wall_clock
 from shared.locales.locale import LANGUAGES, Locale, format_for_country
 from shared.profile.region import suggest_settings
@@ -21,6 +20,7 @@ from shared.terms.drafts.public_holidays import read_region
 from shared.terms.drafts.shapes import shape_terms
 from shared.terms.drafts.terms_file import read_terms_file
 from shared.user_input.numbers import read_amount
+from shared.web.support_client import SupportClient
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in

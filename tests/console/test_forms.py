@@ -6,10 +6,10 @@ from datetime import date
 
 import pytest
 
+from garant.client import RequestRefused, ServiceAway
+from garant.time import format_instant
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
-from shared.contracts.client import RequestRefused, ServiceAway
-from shared.time import format_instant
 
 GERMAN = read_locale("de", "layout")
 

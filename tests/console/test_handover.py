@@ -4,10 +4,10 @@ import re
 
 import pytest
 
+from garant.client import SUPPORT
 from services.support.api import build_api
 from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
-from shared.contracts.client import SUPPORT
 from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.test_invoices import others_away

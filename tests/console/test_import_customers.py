@@ -5,9 +5,9 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from garant.client import BILLING, SUPPORT
 from services.console.pages.renderer import read_locale
 from services.console.screens.customers.import_report import explain_finding
-from shared.contracts.client import BILLING, SUPPORT
 from shared.customer_import.findings import MESSAGES, Finding
 from shared.locales.locale import LANGUAGES
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES

@@ -8,7 +8,7 @@ from queue import Queue
 from fastapi import FastAPI, Response
 from playwright.sync_api import Page, expect
 
-from shared.contracts.client import BILLING, STATUS
+from garant.client import BILLING, STATUS
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems

@@ -13,13 +13,13 @@ from playwright.sync_api import Browser, Page, expect
 from pydantic import SecretStr
 from sqlalchemy import insert
 
+from garant.time import HOUR
 from services.billing.api import build_api
 from services.billing.tables import invoice_starts
 from services.billing.transfers.connectors.webhook.connector import WebhookConnector, WebhookSettings
 from services.billing.transfers.schedule import ASKED_FOR
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
-from shared.time import HOUR
 from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.billing.invoices.test_final_invoices import raise_and_cancel
 from tests.billing.transfers.test_connectors import SECRET, transfer

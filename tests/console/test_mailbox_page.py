@@ -8,12 +8,12 @@ from sqlalchemy import insert
 
 from cli.commands.email import app
 from cli.local.ports import HOST, free_port
+from garant.time import MINUTE, parse_instant
 from services.support.email.sending.outbox import queue_email
 from services.support.inbox.backlog.choose_emails import mailbox_name
 from services.support.settings import SupportSettings
 from services.support.tables import mailbox_backlog
 from shared.database import write_transaction
-from shared.time import MINUTE, parse_instant
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 from tests.support.helper import (

@@ -4,14 +4,14 @@ from types import SimpleNamespace
 
 from playwright.sync_api import expect
 
+from garant.client import SUPPORT
+from garant.home import home_folder
 from services.console.screens.tickets.organizations import help_desk_tasks, suggest_accounts
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
-from shared.contracts.client import SUPPORT
 from shared.database import open_engine, wall_clock, write_transaction
-from shared.security.private_files import home_folder
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.waiting import eventually
 

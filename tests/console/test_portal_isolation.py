@@ -16,12 +16,12 @@ from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from cli.local.ports import free_port
+from garant import client as api_client
+from garant.client import BILLING, STATUS, SUPPORT, quote_path, send_request
+from garant.events import CreditAdjusted
+from garant.events.codec import encode
 from services.billing.credits.claims.store import list_claims
 from services.console.screens.credits.customer_page import link_address
-from shared.contracts import client as api_client
-from shared.contracts.client import BILLING, STATUS, SUPPORT, quote_path, send_request
-from shared.events import CreditAdjusted
-from shared.events.codec import encode
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console
 from tests.console.console import sign_in as sign_staff_in

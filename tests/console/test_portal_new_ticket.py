@@ -4,15 +4,15 @@ import os
 
 import pytest
 
+from garant.client import SUPPORT, send_request
+from garant.client.support.profile import GET_PROFILE
+from garant.time import HOUR
 from services.support.inbox.portal_tickets import can_open_tickets
 from services.support.settings import SupportSettings
 from services.support.tables import activity, messages, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.people.erase_contact import erase_contact
-from shared.contracts.client import SUPPORT, send_request
-from shared.contracts.support.profile import GET_PROFILE
 from shared.database import write_transaction
-from shared.time import HOUR
 from tests.console.console import form_token
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import portal_services

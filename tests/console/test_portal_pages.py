@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 from sqlalchemy import event
 
+from garant.client import send_request
 from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
-from shared.contracts.client import send_request
 from shared.locales.locale import LANGUAGES
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api

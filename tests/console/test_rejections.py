@@ -9,14 +9,14 @@ from playwright.sync_api import Page, expect
 from starlette.responses import Response
 from starlette.routing import Route
 
+from garant.client import SUPPORT
+from garant.events import MaintenanceCancelled, Source
+from garant.events.codec import encode
 from services.support.api import build_api
 from services.support.installation.rejections.rejection import describe_rejection
 from services.support.installation.rejections.store import store_rejections
 from services.support.settings import SupportSettings
-from shared.contracts.client import SUPPORT
 from shared.database import wall_clock
-from shared.events import MaintenanceCancelled, Source
-from shared.events.codec import encode
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import form_token, new_console, sign_in

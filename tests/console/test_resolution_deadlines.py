@@ -4,12 +4,12 @@ import re
 
 import pytest
 
+from garant import events
+from garant.client import SUPPORT
+from garant.money import Amount
+from garant.time import MINUTE, format_instant
 from services.support.tickets.apply_events import apply_deadline_event
-from shared import events
-from shared.contracts.client import SUPPORT
 from shared.database import write_transaction
-from shared.money import Amount
-from shared.time import MINUTE, format_instant
 from tests.commands.helper import garant
 from tests.console import portal
 from tests.console.console import new_console, sign_in

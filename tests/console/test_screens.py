@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page
 
+from garant.client import SUPPORT
 from services.console.staff.screen import find_screens
-from shared.contracts.client import SUPPORT
 from shared.locales.locale import LANGUAGES
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in

@@ -5,16 +5,16 @@ import re
 
 import pytest
 
+from garant.client import STATUS, SUPPORT
+from garant.client.status.webhooks import LIST_WEBHOOKS
 from services.status.api import build_api as status_api
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.tables import BRANDS
 from services.support.api import build_api
 from services.support.settings import SupportSettings
-from shared.contracts.client import STATUS, SUPPORT
-from shared.contracts.status.webhooks import LIST_WEBHOOKS
-from shared.contracts.support.client import SupportClient
 from shared.database import read_transaction
+from shared.web.support_client import SupportClient
 from tests.billing.statement_services import closed_port
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console, sign_in

@@ -9,9 +9,9 @@ from typing import Any
 import httpx2 as httpx
 from playwright.sync_api import Page, expect
 
-from shared.contracts.client import STATUS, SUPPORT
-from shared.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
-from shared.events.codec import decode_event
+from garant.client import STATUS, SUPPORT
+from garant.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
+from garant.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic

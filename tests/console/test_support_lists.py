@@ -8,13 +8,13 @@ from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 from sqlalchemy import update
 
+from garant.client import SUPPORT
+from garant.terms import BUILT_IN
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support
-from shared.contracts.client import SUPPORT
 from shared.database import write_transaction
-from shared.terms.model import BUILT_IN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in
 from tests.databases import SetClock

@@ -8,6 +8,10 @@ from datetime import date
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
 
+from garant.client.billing.overview import GET_OVERVIEW
+from garant.client.status.targets import GET_MEASURING_PROBLEMS
+from garant.events import SubscriptionChanged, TargetDeclared, TargetsObserved, TargetStateChanged
+from garant.time import MINUTE, Instant
 from services.billing.api import build_api
 from services.billing.subscriptions.store import record_event
 from services.console.lookups.target_lists import TargetLists
@@ -15,11 +19,7 @@ from services.console.screens.today.subscription_tasks import find_unmeasured
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.target_view import TargetViews
-from shared.contracts.billing.overview import GET_OVERVIEW
-from shared.contracts.status.targets import GET_MEASURING_PROBLEMS
-from shared.events import SubscriptionChanged, TargetDeclared, TargetsObserved, TargetStateChanged
 from shared.settings import KafkaSettings
-from shared.time import MINUTE, Instant
 from tests.billing.helper import RULES, billing_database, started
 from tests.commands.helper import TOKEN
 from tests.databases import SetClock

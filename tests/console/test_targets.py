@@ -9,14 +9,14 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import Page, expect
 
+from garant.client import BILLING, STATUS
+from garant.events import DowntimeCorrected, RequestsCounted
+from garant.events.codec import decode_event, encode
+from garant.time import HOUR, MINUTE, Instant, format_instant
 from shared.calendar import day_start
 from shared.clock import wall_clock
-from shared.contracts.client import BILLING, STATUS
-from shared.events import DowntimeCorrected, RequestsCounted
-from shared.events.codec import decode_event, encode
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, Instant, format_instant
 from shared.topics import UPTIME_CHANGES
 from tests.console.conftest import find_accessibility_problems, public_page
 from tests.garant_up import garant_in

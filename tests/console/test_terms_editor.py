@@ -12,17 +12,9 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from services.console.pages.renderer import read_locale
-from services.console.screens.terms.findings import describe_warnings, group_warnings
-from services.console.screens.terms.wording import describe_value, find_label
-from shared.contracts.client import STATUS
-from shared.events import TermsPublishedV2
-from shared.locales.locale import LANGUAGES
-from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
-from shared.terms.drafts.preview import compare_terms
-from shared.terms.drafts.shapes import SHAPES
-from shared.terms.drafts.traps import find_traps
-from shared.terms.model import (
+from garant.client import STATUS
+from garant.events import TermsPublishedV2
+from garant.terms import (
     BUILT_IN,
     Allowances,
     Claim,
@@ -38,6 +30,14 @@ from shared.terms.model import (
     Tiers,
     Week,
 )
+from services.console.pages.renderer import read_locale
+from services.console.screens.terms.findings import describe_warnings, group_warnings
+from services.console.screens.terms.wording import describe_value, find_label
+from shared.locales.locale import LANGUAGES
+from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
+from shared.terms.drafts.preview import compare_terms
+from shared.terms.drafts.shapes import SHAPES
+from shared.terms.drafts.traps import find_traps
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.random_terms import random_terms
 from tests.plans import with_plans

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from garant.terms import BUILT_IN, Terms
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.terms.controls import CONTROLS
@@ -16,7 +17,6 @@ from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from shared.terms.drafts.draft_json import Mistake
 from shared.terms.drafts.shapes import SHAPES
-from shared.terms.model import BUILT_IN, Terms
 from tests.console.random_terms import random_terms
 
 

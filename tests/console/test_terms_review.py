@@ -8,7 +8,7 @@ from datetime import date
 
 from playwright.sync_api import expect
 
-from shared.contracts.client import STATUS
+from garant.client import STATUS
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.shared.terms.drafts.status_api import serve_terms

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from playwright.sync_api import expect
 
+from garant.errors import Unavailable
+from garant.events.codec import encode
+from garant.terms import BUILT_IN
 from services.status.api import build_api
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.terms.api import terms_routes
-from shared.errors import Unavailable
-from shared.events.codec import encode
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.databases import migrated_database

@@ -14,9 +14,9 @@ from playwright.sync_api import Browser, Page, Route, expect
 
 from cli.local.demo.settings import DemoSettings
 from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, SUPPORT
+from garant import client as api_client
+from garant.home import home_folder
 from services.console.screens.tickets.timeline import split_quote
-from shared.contracts import client as api_client
-from shared.security.private_files import home_folder
 from shared.security.tokens import caller_token
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.garant_up import garant_in

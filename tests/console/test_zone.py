@@ -5,11 +5,11 @@ from fastapi import FastAPI
 
 from cli.commands.typed_values import INSTANT
 from cli.outages.options import read_period
+from garant.errors import OperatorError
+from garant.time import MINUTE, parse_instant
 from services.console.lookups.zone import ConsoleZone
 from services.console.settings import ConsoleSettings
-from shared.errors import OperatorError
 from shared.terms.zone import ask_zone
-from shared.time import MINUTE, parse_instant
 from tests.commands.helper import serve_api
 from tests.databases import SetClock
 

@@ -36,7 +36,7 @@ def anchors(page: Path) -> set[str]:
 def test_files_named_in_the_text_exist(page: Path) -> None:
     """A path in backquotes, like `services/sla/app.py` or `tests/platform/test_topics.py`."""
     for path in re.findall(
-        r"`((?:cli|services|shared|tests|bench|deploy|docs)/[\w./-]*\w\.\w+)", page.read_text()
+        r"`((?:cli|garant|services|shared|tests|bench|deploy|docs)/[\w./-]*\w\.\w+)", page.read_text()
     ):
         assert (ROOT / path).exists(), f"{named(page)} names {path}"
 
@@ -100,7 +100,9 @@ def test_every_command_on_a_page_exists(page: Path) -> None:
 
 def test_every_command_named_in_the_code_exists() -> None:
     """Messages tell people what to run next."""
-    files = [path for folder in ("cli", "services", "shared") for path in (ROOT / folder).rglob("*.py")]
+    files = [
+        path for folder in ("cli", "garant", "services", "shared") for path in (ROOT / folder).rglob("*.py")
+    ]
     commands = [text for file in files for text in commands_in(file.read_text())]
     assert len(commands) > 100
     assert [text for text in commands if unknown_word(text)] == []

@@ -1,4 +1,4 @@
-"""The README of each service, and of `shared`, is a map of its folder."""
+"""The README of each service, and those of `shared` and `garant`, are maps of their folders."""
 
 import re
 
@@ -9,7 +9,7 @@ from tests.source_files import ROOT
 
 @pytest.mark.parametrize(
     "readme",
-    sorted([*ROOT.glob("services/*/README.md"), ROOT / "shared/README.md"]),
+    sorted([*ROOT.glob("services/*/README.md"), ROOT / "shared/README.md", ROOT / "garant/README.md"]),
     ids=lambda path: path.parent.name,
 )
 def test_it_lists_every_package_and_nothing_that_is_gone(readme):

@@ -13,9 +13,8 @@ import pytest
 from cli.audit.checks.verification import WHAT_TO_DO
 from cli.audit.replay import replay_lines
 from cli.platform.check_home import settings_variables
-from shared import events
-from shared.events.codec import decode_event
-from shared.terms import model as terms
+from garant import events, terms
+from garant.events.codec import decode_event
 from shared.topics import TOPICS, Spread
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -25,7 +25,7 @@ from typing import Final
 
 from cli.local.child_process import ForkedProcess, ends_with_starter
 from cli.local.ports import HOST
-from shared.contracts.client import send_request
+from garant.client import send_request
 from tests.plugins.overhead import skip_version_pause
 from tests.plugins.shared_servers import until_the_end
 from tests.waiting import NO_QUIET_PERIOD

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from shared.contracts.client import send_request
+from garant.client import send_request
 
 
 class InstallationFailed(AssertionError):

@@ -13,15 +13,15 @@ from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias
 
 from cli.local.ports import HOST, free_port
+from garant.client import send_request
+from garant.events import CheckOutcome, ProbeEvent, ProbeResults, TargetDeclared
+from garant.events.codec import decode_probe_event
+from garant.time import SECOND, Instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.results.publisher import WaitingEvent, decode_record, encode_record
 from services.probe.results.spool import Spool
-from shared.contracts.client import send_request
-from shared.events import CheckOutcome, ProbeEvent, ProbeResults, TargetDeclared
-from shared.events.codec import decode_probe_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import SECOND, Instant
 from shared.topics import PROBE_RESULTS
 from tests.faults.broker_proxy import BrokerProxy
 from tests.faults.garant_processes import GarantProcess, process_starter

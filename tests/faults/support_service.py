@@ -21,6 +21,11 @@ from kafka import KafkaConsumer, TopicPartition
 from sqlalchemy import Engine, delete, func, select
 
 from cli.local.ports import HOST, free_port
+from garant import events
+from garant.events import JournalPosition
+from garant.events.codec import decode_event, encode
+from garant.events.origin import ORIGIN
+from garant.time import DAY, HOUR, Instant
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.tables import (
     SUPPORT_DATABASE,
@@ -30,14 +35,9 @@ from services.support.tables import (
     subscriptions,
     tickets,
 )
-from shared import events
 from shared.database import migrate, open_engine, wall_clock, write_transaction
-from shared.events import JournalPosition
-from shared.events.codec import decode_event, encode
 from shared.kafka.blocking_reader import read_topic
-from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
-from shared.time import DAY, HOUR, Instant
 from shared.topics import DEAD_LETTERS, DEADLINES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TOPIC_OF, Topic
 from tests.billing.helper import SetClock, started
 from tests.broker import delete_topics

@@ -15,10 +15,10 @@ import pytest
 
 from cli.archive.manifest import read_manifest
 from cli.archive.storage import Storage
-from shared.events import Check, ProbeResult, TargetDeclared, TargetObserved
+from garant.events import Check, ProbeResult, TargetDeclared, TargetObserved
+from garant.time import HOUR, MINUTE, Instant
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.security.signatures import read_public_keys, verify
-from shared.time import HOUR, MINUTE, Instant
 from shared.topics import BILLING_CREDITS, CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
 from tests.faults.backup_installation import DATABASES, Installation
 from tests.faults.two_outages import FIRST, OUTAGE, SLOT, events

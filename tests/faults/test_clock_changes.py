@@ -7,10 +7,10 @@ from pathlib import Path
 
 from kafka import KafkaConsumer, TopicPartition
 
-from shared.events import ProbeResults
-from shared.events.codec import decode_probe_event
+from garant.events import ProbeResults
+from garant.events.codec import decode_probe_event
+from garant.time import HOUR, MINUTE
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE
 from shared.topics import PROBE_RESULTS
 from tests.faults.garant_processes import CLOCK, change_clock
 from tests.faults.probe_agent import WAITING, now_ms, probe_agent

@@ -13,10 +13,10 @@ from pydantic import SecretStr
 from sqlalchemy import select
 
 from cli.local.ports import free_port
+from garant.events.codec import encode
 from services.billing.settings import TOKEN as BILLING_TOKEN
 from services.billing.tables import BILLING_DATABASE, ledger_entries
 from shared.database import open_engine
-from shared.events.codec import encode
 from shared.security.tokens import service_token
 from shared.topics import CREDITS
 from tests.billing.helper import credit

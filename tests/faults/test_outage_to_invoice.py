@@ -16,12 +16,12 @@ import pytest
 
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
+from garant.client import send_request
+from garant.terms import BUILT_IN
+from garant.time import parse_instant
 from shared.calendar import local_date
-from shared.contracts.client import send_request
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
-from shared.time import parse_instant
 from shared.topics import CREDITS, MONTHS, QUOTA, UPTIME_CHANGES, Topic
 from tests.faults.garant_processes import GarantProcess, is_ready, process_starter
 from tests.faults.service_environment import kafka_environment

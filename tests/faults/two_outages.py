@@ -8,10 +8,10 @@ from datetime import date
 from aiokafka import TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, RecordsToDelete
 
-from shared.events import Check, Event, ProbeResult, TargetDeclared, TermsPublished
+from garant.events import Check, Event, ProbeResult, TargetDeclared, TermsPublished
+from garant.terms import BUILT_IN
+from garant.time import HOUR, Instant, parse_instant
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, Instant, parse_instant
 from shared.topics import Topic
 
 FIRST = parse_instant("2026-09-30T20:00:00.000Z")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from garant.errors import NotFound, Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.status.figures.budget_api import account_budget_routes, budget_routes
-from shared.errors import NotFound, Unavailable
 from shared.web.api import answer_errors, new_api
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, observed, started, state

@@ -7,11 +7,11 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.terms import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report import CustomerPage, read_report
 from services.sla.figures.report_store import ReportStore
-from shared import events
-from shared.terms.model import BUILT_IN, Cap, CreditTerms, LateCredit, Termination
 from tests.sla.other_terms import promise, subscribed, uptime
 from tests.sla.story import Story, instant, state
 from tests.sla.support_story import answered, opened

@@ -9,12 +9,12 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.client.status.account_month import AccountMonth
+from garant.errors import NotFound, Unavailable
+from garant.terms import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
+from garant.time import MINUTE, parse_instant
 from services.sla.figures.account_month import read_account_month
-from shared import events
-from shared.contracts.status.account_month import AccountMonth
-from shared.errors import NotFound, Unavailable
-from shared.terms.model import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
-from shared.time import MINUTE, parse_instant
 from tests.figures.replicas import replica_of
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.sla import other_terms, support_story

@@ -6,11 +6,11 @@ from decimal import Decimal
 
 import pytest
 
+from garant import events
+from garant.errors import Unavailable
+from garant.terms import Maintenance, PerDay, Tiers
+from garant.time import HOUR, MINUTE
 from services.sla.figures.budget_causes import group_by_cause, sum_stakes
-from shared import events
-from shared.errors import Unavailable
-from shared.terms.model import Maintenance, PerDay, Tiers
-from shared.time import HOUR, MINUTE
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
 from tests.sla.story import announced, cancelled, corrected, in_batch, instant, observed, started, state

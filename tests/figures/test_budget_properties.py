@@ -8,12 +8,8 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.budgets import budget_of
-from services.sla.figures.replica import JournalReplica
-from services.sla.projections.measures.standing_windows import time_in_windows
-from shared import events
-from shared.terms.model import (
+from garant import events
+from garant.terms import (
     BUILT_IN,
     Cap,
     CreditTerms,
@@ -29,7 +25,11 @@ from shared.terms.model import (
     Tiers,
     Week,
 )
-from shared.time import DAY, HOUR, MINUTE, parse_instant
+from garant.time import DAY, HOUR, MINUTE, parse_instant
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budgets import budget_of
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.standing_windows import time_in_windows
 from tests.effort import tries
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state

@@ -7,9 +7,9 @@ from datetime import date
 import pytest
 from fastapi.testclient import TestClient
 
+from garant.errors import Unavailable
+from garant.events import terms_event
 from services.sla.figures.account_month import read_account_month
-from shared.errors import Unavailable
-from shared.events import terms_event
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.sla.other_terms import promise, uptime
 from tests.sla.story import HOUR, Story, started

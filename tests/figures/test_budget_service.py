@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from garant.time import DAY, HOUR
 from shared.database import wall_clock
-from shared.time import DAY, HOUR
 from tests.figures.test_follow_journal import write_journal
 from tests.sla.story import Story, observed, started, state
 from tests.status.test_service import StatusPage

@@ -7,12 +7,12 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
+from garant.events import terms_event
+from garant.events.codec import decode_event, encode, encode_state
+from garant.terms import BUILT_IN
 from services.sla.checkpoints.contents import credit_state
 from services.sla.figures.budgets import read_account_budgets
 from services.sla.figures.report_months import tally_account
-from shared.events import terms_event
-from shared.events.codec import decode_event, encode, encode_state
-from shared.terms.model import BUILT_IN
 from tests.figures.replicas import replica_of
 from tests.figures.test_account_month import read
 from tests.sla.story import HOUR, Story, close_month, instant, observed, started

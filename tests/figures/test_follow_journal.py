@@ -10,6 +10,10 @@ import pytest
 from msgspec import UNSET
 
 from cli.publish import publish_events
+from garant.errors import Unavailable
+from garant.events import terms_event
+from garant.events.codec import encode_state
+from garant.terms import BUILT_IN
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.history import STATE_VERSION
@@ -17,11 +21,7 @@ from services.sla.runtime.sla_snapshots import Snapshot
 from services.sla.runtime.state_store import StateStore
 from services.status.figures.follow_journal import follow_journal
 from shared.database import wall_clock
-from shared.errors import Unavailable
-from shared.events import terms_event
-from shared.events.codec import encode_state
 from shared.kafka.publish import service_broker
-from shared.terms.model import BUILT_IN
 from shared.topics import JOURNAL, SLA_STATE
 from tests.ordered_producer import ordered_producer
 from tests.sla.story import Story, changed, november, started

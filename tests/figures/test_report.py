@@ -12,14 +12,15 @@ from unittest.mock import patch
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.errors import InvalidRequest, NotFound, Unavailable
+from garant.money import parse_amount
+from garant.terms import BUILT_IN
+from garant.time import DAY
 from services.sla.figures import report_store
 from services.sla.figures.period_figures import month_of_credit
 from services.sla.projections.measures.subscriptions import daily_rate
-from shared import calendar, events
-from shared.errors import InvalidRequest, NotFound, Unavailable
-from shared.money import parse_amount
-from shared.terms.model import BUILT_IN
-from shared.time import DAY
+from shared import calendar
 from tests.figures.reported_story import Reported
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history

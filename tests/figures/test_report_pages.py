@@ -15,10 +15,10 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.commands.report import report as command
+from garant.client import BILLING
 from services.billing.customers.api import customer_routes
 from services.console.screens.reports.chart_layout import Column, lay_out_chart
 from services.status.figures.report_api import report_routes
-from shared.contracts.client import BILLING
 from shared.locales.locale import LANGUAGES
 from tests.billing.helper import billing_database
 from tests.console.console import new_console, sign_in

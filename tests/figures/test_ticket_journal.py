@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.terms import BUILT_IN, Allowances, FirstResponseTerms
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
-from shared import events
 from shared.figures.month_wording import word_ticket_changes
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN, Allowances, FirstResponseTerms
 from tests.figures.replicas import replica_of
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, instant, started

@@ -15,11 +15,11 @@ import pytest
 
 from cli.format1.agent_folders import convert_agent_folder, is_old_agent_folder
 from cli.local.ports import free_port
+from garant.errors import OperatorError
+from garant.events import TargetDeclared
+from garant.events.codec import encode
 from services.probe.results.publisher import WaitingEvent, decode_record
 from services.probe.results.spool import Spool
-from shared.errors import OperatorError
-from shared.events import TargetDeclared
-from shared.events.codec import encode
 from shared.settings import KafkaSettings
 from tests.format1.old_installation import unpack_home
 from tests.probe.test_publishing import CONFIGURATION, agent, count, published

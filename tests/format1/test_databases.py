@@ -36,6 +36,8 @@ from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.databases.old_schema import OLD_TABLES
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
+from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
+from garant.time import HOUR, MINUTE
 from services.billing import api as billing_api
 from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import quarantine_credit
@@ -50,8 +52,6 @@ from services.support.consumer import TOPICS, ConsumedEvent, handle_events
 from services.support.email.sending.outbox import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
-from shared.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
-from shared.time import HOUR, MINUTE
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.databases import KINDS, SetClock, empty_url
 from tests.format1.old_installation import old_databases, recorded_answers, unpack_backup

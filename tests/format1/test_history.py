@@ -20,9 +20,9 @@ from cli.format1.events import RENAMED_EVENTS, convert_event
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.main import app
+from garant.events.codec import decode_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
-from shared.events.codec import decode_event
 from shared.topics import CREDITS, JOURNAL, REJECTED, UPTIME_CHANGES
 from tests.format1.old_installation import recorded_replay, unpack_backup, unpack_replay_file
 

@@ -17,9 +17,9 @@ from kafka.admin import NewTopic
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.old_backup import OldBackup
 from cli.main import app
+from garant.client import BILLING, SUPPORT
 from services.support.email.sending.packed_emails import read_emails
 from services.support.tables import SUPPORT_DATABASE
-from shared.contracts.client import BILLING, SUPPORT
 from shared.database import DatabaseUnusable, migrate, open_engine, read_transaction
 from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.kafka.topic_admin import TopicMismatch, ensure_topics, open_admin

@@ -7,10 +7,10 @@ import json
 import pytest
 
 from cli.publish import Unpublishable, read_events
+from garant.events.codec import encode
 from services.probe.configuration import agents_file as config
 from services.probe.results.declarations import declaration
 from services.status.site import config as page_config
-from shared.events.codec import encode
 from tests.format1.old_installation import FIXTURE
 from tests.upgrade.answers import find_losses
 

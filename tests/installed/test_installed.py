@@ -17,23 +17,17 @@ from rich.console import Console
 from cli.local.jars import fetch_jars
 from cli.local.local_kafka import DEPLOY
 from cli.local.run_state import read_run
+from garant.client import BILLING
+from garant.events import SubscriptionStarted
+from garant.money import parse_amount
+from garant.terms import BUILT_IN
 from shared.calendar import local_date, month_of, next_month
-from shared.contracts.client import BILLING
 from shared.database import wall_clock
-from shared.events import SubscriptionStarted
 from shared.kafka.ordered_producer import partition_of
-from shared.money import parse_amount
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.garant_up import garant_in, new_environment, running
-from tests.installed.environments import (
-    build_wheel,
-    commit_sources,
-    install_with_pip,
-    install_with_uv,
-    run,
-)
+from tests.installed.environments import build_wheel, commit_sources, install_with_pip, install_with_uv, run
 from tests.librdkafka import produce
 from tests.waiting import eventually
 
@@ -149,7 +143,7 @@ def publish_subscription(kafka: KafkaSettings) -> str:
 
 
 def test_the_wheel_has_every_file_of_the_packages(sources: Path, wheel: Path) -> None:
-    files = run("git", "ls-files", "cli", "services", "shared", cwd=sources).splitlines()
+    files = run("git", "ls-files", "cli", "garant", "services", "shared", cwd=sources).splitlines()
     with zipfile.ZipFile(wheel) as archive:
         packed = {name for name in archive.namelist() if ".dist-info/" not in name}
     assert packed == {

@@ -17,13 +17,13 @@ from cli.local.demo.claim_history import plan_claimed_outage
 from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outages
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
-from shared.contracts.client import BILLING, STATUS, SUPPORT
-from shared.events import CreditGranted, MonthClosed, SubscriptionStarted
-from shared.events.codec import decode_emitted_event, encode
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.events import CreditGranted, MonthClosed, SubscriptionStarted
+from garant.events.codec import decode_emitted_event, encode
+from garant.money import parse_amount
+from garant.time import HOUR, MINUTE, parse_instant
 from shared.kafka.blocking_reader import read_topic
-from shared.money import parse_amount
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, parse_instant
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.console.conftest import console_address
 from tests.console.console import OWN, form_token

@@ -18,8 +18,8 @@ from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
 from cli.local.up import _choose_content
+from garant.client import BILLING, STATUS, SUPPORT
 from shared.calendar import local_date
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.settings import KafkaSettings
 from tests.broker import new_prefix
 from tests.console.conftest import console_address, find_accessibility_problems, signed_in

@@ -15,8 +15,8 @@ import pytest
 from openpyxl import Workbook
 
 from cli.local.ports import HOST
+from garant.client import BILLING, STATUS, SUPPORT
 from shared.calendar import add_months, local_date
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from tests.broker import new_prefix
 from tests.console.conftest import console_address
 from tests.console.crawler import signed_in_client

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from cli.local.child_process import stop_process
 from cli.local.programs import DEMO_SELLER
+from garant.client import BILLING, SLA, STATUS, SUPPORT, send_request
+from garant.events import TargetObserved, TargetStateChanged
+from garant.terms import BUILT_IN
+from garant.time import Instant, format_instant, parse_instant
 from shared.calendar import add_months, local_date, month_of
-from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, send_request
 from shared.database import wall_clock
-from shared.events import TargetObserved, TargetStateChanged
-from shared.terms.model import BUILT_IN
-from shared.time import Instant, format_instant, parse_instant
 from shared.topics import UPTIME_CHANGES
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.test_service import publish

@@ -15,11 +15,12 @@ import pytest
 
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
-from shared.contracts.client import BILLING, STATUS, SUPPORT
-from shared.events import QuotaWarned, ResponseDue, ResponseMet
-from shared.events.codec import decode_emitted_event
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.client.tokens import read_token
+from garant.events import QuotaWarned, ResponseDue, ResponseMet
+from garant.events.codec import decode_emitted_event
 from shared.kafka.blocking_reader import read_topic
-from shared.security.tokens import PORTAL_TOKEN, read_token
+from shared.security.tokens import PORTAL_TOKEN
 from shared.settings import KafkaSettings
 from shared.topics import DEADLINES, QUOTA
 from tests.broker import new_prefix

@@ -41,8 +41,8 @@ def replay_with_product(lines: list[dict[str, Any]]) -> list[Event]:
 
 def replay_with_restarts(lines: list[dict[str, Any]]) -> list[Event]:
     """The same from a projection that now and then goes on from its snapshot, without what it had cached."""
+    from garant.events.codec import encode_state, state_decoder
     from services.sla.runtime.sla_snapshots import Snapshot
-    from shared.events.codec import encode_state, state_decoder
     from tests.sla.story import Story
 
     rng, story, emitted = Random(len(lines)), Story(), list[bytes]()

@@ -8,11 +8,11 @@ from typing import Any
 
 import msgspec
 
+from garant.events import TermsPublished
+from garant.events.codec import decode_event, encode
+from garant.terms import BUILT_IN
+from garant.time import DAY, HOUR, MINUTE
 from services.sla.projections.measures.support_hours import SupportHours
-from shared.events import TermsPublished
-from shared.events.codec import decode_event, encode
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR, MINUTE
 from tests.oracle.clock import zone_named
 from tests.oracle.support_hours import DAYS, OpenMinutes
 

@@ -11,18 +11,18 @@ import pytest
 from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
+from garant.errors import OperatorError
+from garant.events import SubscriptionStarted, TargetStateChanged
+from garant.events.codec import decode_credit, decode_event
+from garant.money import Amount, format_amount
+from garant.time import parse_instant
 from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
 from services.sla.runtime.journal import has_reached_rules
 from services.sla.runtime.journal_entries import RULES as RULES_HEADER
-from shared.errors import OperatorError
-from shared.events import SubscriptionStarted, TargetStateChanged
-from shared.events.codec import decode_credit, decode_event
 from shared.kafka.blocking_reader import Record, partition_offsets
-from shared.money import Amount, format_amount
-from shared.time import parse_instant
 from shared.topics import CREDITS, UPTIME_CHANGES
 from tests.billing.helper import RULES, Billing, billing_database
 from tests.commands import helper

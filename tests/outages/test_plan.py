@@ -11,6 +11,9 @@ from msgspec.structs import replace
 
 from cli.outages import review
 from cli.outages.credit_report import print_credits
+from garant.events.codec import encode
+from garant.terms import Exact
+from garant.time import DAY, HOUR, MINUTE
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.outage_import.batches import divide_into_batches
 from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
@@ -18,9 +21,6 @@ from services.sla.audit.outage_import.run import correction_event
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.pages.feeds import _subjects
 from services.status.subscribers.announcements import find_announcements
-from shared.events.codec import encode
-from shared.terms.model import Exact
-from shared.time import DAY, HOUR, MINUTE
 from tests.sla.projections.engine.test_held_corrections import restarted, wait
 from tests.sla.story import (
     Story,

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from garant.time import format_instant, parse_instant
 from services.sla.audit.outage_import.period import read_period_end, read_zone
 from services.sla.audit.outage_import.problems import MESSAGES, ImportRefused
 from services.sla.audit.outage_import.table import read_outages
 from services.sla.audit.outage_import.targets import KnownTargets
 from shared.locales.locale import read_translations
-from shared.time import format_instant, parse_instant
 
 KNOWN = KnownTargets({"shop": "Webshop Müller", "mail": "Mail"}, {"shop": "shop.example"})
 PERIOD = parse_instant("2026-01-01T00:00:00Z"), parse_instant("2026-12-01T00:00:00Z")

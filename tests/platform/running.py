@@ -8,7 +8,7 @@ from typing import NamedTuple
 from click.testing import CliRunner
 
 from cli.main import app
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 
 class Run(NamedTuple):

@@ -13,10 +13,10 @@ import trustme
 from cli.local.ports import HOST, free_port
 from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_settings import ServiceInputs
-from shared.contracts.client import send_request
+from garant.client import send_request
+from garant.time import DAY, format_instant
 from shared.kafka.security import BrokerRefused, aiokafka_arguments, connect
 from shared.settings import KafkaSettings
-from shared.time import DAY, format_instant
 from tests.certificates import NOW, authority_pem, issue
 from tests.faults.garant_processes import process_starter
 from tests.platform.secure_kafka import SecureKafka, pem

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from itertools import islice
 
-from shared.events.codec import decode_event
+from garant.events.codec import decode_event
 from tests.cluster.witness.load import rounds, senseless
 from tests.cluster.witness.pauses import Effect, longest, pauses, worst
 from tests.faults.verifier import Dump, Record

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import trustme
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.login_errors import SecretUnusable
 from shared.kafka.publish import service_broker
 from shared.kafka.security import aiokafka_arguments, blocking_arguments, identity

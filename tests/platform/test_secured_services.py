@@ -30,12 +30,8 @@ from structlog.testing import CapturingLogger
 
 from cli.platform.check import check_watched
 from cli.platform.permissions import all_grants, apply_grants
-from services.probe.checks.check_result import SlotResults
-from services.probe.results.publisher import Publisher, encode_record
-from services.sla.audit.evidence.replay_file import fetch_evidence
-from services.sla.audit.explain.quick_explanation import explain_progressively
-from shared.errors import OperatorError
-from shared.events import (
+from garant.errors import OperatorError
+from garant.events import (
     CheckOutcome,
     MaintenanceAnnounced,
     MaintenanceCancelled,
@@ -43,7 +39,12 @@ from shared.events import (
     TargetDeclared,
     TermsPublished,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.time import HOUR, Instant
+from services.probe.checks.check_result import SlotResults
+from services.probe.results.publisher import Publisher, encode_record
+from services.sla.audit.evidence.replay_file import fetch_evidence
+from services.sla.audit.explain.quick_explanation import explain_progressively
 from shared.kafka.blocking_reader import BrokerUnreachable, read_topic
 from shared.kafka.permissions import ACCESS, ACCESSES, Access, user
 from shared.kafka.publish import send_record, service_broker
@@ -51,7 +52,6 @@ from shared.kafka.security import BrokerRefused, blocking_arguments, watch_conne
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
-from shared.time import HOUR, Instant
 from shared.topics import (
     CREDITS,
     DEAD_LETTERS,

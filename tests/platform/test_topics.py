@@ -6,9 +6,10 @@ from typing import get_args
 
 import pytest
 
-from shared import events, topics
+from garant import events
+from garant.time import DAY, Instant
+from shared import topics
 from shared.settings import KafkaSettings
-from shared.time import DAY, Instant
 from shared.topics import HOLD_MANY_TARGETS, TOPIC_OF, TOPICS, Spread, Topic, key_of
 from tests.sla.story import observed, published, started, terms_with
 

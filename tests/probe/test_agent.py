@@ -15,11 +15,11 @@ from typing import Any
 import trustme
 from prometheus_client import generate_latest
 
+from garant.events import ProbeResult
 from services.probe.agent import Agent
 from services.probe.checks.check_result import SlotResults
 from services.probe.configuration.agents_file import Configuration
 from services.probe.metrics import Metrics
-from shared.events import ProbeResult
 from tests.waiting import until
 
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from garant.events import MAX_CHECKS, MAX_LOCATIONS
+from garant.events.codec import decode_probe_event, encode
 from services.probe.check_runner import probes_of
 from services.probe.configuration.agents_file import load, parse
 from services.probe.results.declarations import declaration
-from shared.events import MAX_CHECKS, MAX_LOCATIONS
-from shared.events.codec import decode_probe_event, encode
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 GOOD = """\

@@ -11,12 +11,12 @@ from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant.events import Check, CheckOutcome, ProbeResults, TargetConfigured, TargetDeclared
+from garant.events.codec import Undecodable, decode_probe_event, decode_target, encode
 from services.probe.check_runner import check_once
 from services.probe.configuration.agents_file import Configuration, parse
 from services.probe.configuration.configured_targets import TargetReader, merge_targets
 from services.probe.results.declarations import Declarations
-from shared.events import Check, CheckOutcome, ProbeResults, TargetConfigured, TargetDeclared
-from shared.events.codec import Undecodable, decode_probe_event, decode_target, encode
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, PROBE_TARGETS

@@ -6,11 +6,11 @@ import pytest
 import trustme
 from structlog.testing import capture_logs
 
+from garant.events.codec import decode_target, encode
 from services.probe.checks.request_headers import SecretUnavailable
 from services.probe.configuration.agents_file import Configuration, Http, parse
 from services.probe.configuration.configured_targets import merge_targets, read_target
 from services.probe.results.declarations import declaration
-from shared.events.codec import decode_target, encode
 from shared.targets.check_options import is_secret_header, read_certificates
 from shared.targets.checks import parse_check
 from shared.user_input.yaml_text import ConfigurationInvalid

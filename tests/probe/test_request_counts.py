@@ -5,12 +5,12 @@ from math import inf, nan
 
 import pytest
 
+from garant.errors import OperatorError
+from garant.time import format_instant, parse_instant
 from services.probe.configuration.agents_file import parse
 from services.probe.prometheus import request_feed
 from services.probe.prometheus.request_counts import read_counts
 from services.probe.prometheus.request_feed import RequestFeed
-from shared.errors import OperatorError
-from shared.time import format_instant, parse_instant
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.probe.test_prometheus import NOW, configuration, serving
 

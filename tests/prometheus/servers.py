@@ -6,7 +6,7 @@ from contextlib import contextmanager, suppress
 import yaml
 
 from cli.local.ports import free_port
-from shared.contracts.client import send_request
+from garant.client import send_request
 from tests.plugins.selection import find_program
 from tests.waiting import eventually
 

@@ -4,14 +4,14 @@ import pytest
 import yaml
 
 from cli.outages.prometheus_history import choose_source, read_history
+from garant.client import STATUS
+from garant.errors import OperatorError
+from garant.time import MINUTE, SECOND, parse_instant
 from services.probe.check_runner import probes_of
 from services.probe.configuration.agents_file import Configuration
 from services.probe.prometheus.client import MAX_POINTS, QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.reader import PrometheusReader
-from shared.contracts.client import STATUS
-from shared.errors import OperatorError
-from shared.time import MINUTE, SECOND, parse_instant
 from tests.commands.helper import garant, garant_json, refusal
 from tests.outages.test_commands import billing, subscription
 from tests.prometheus.servers import running_prometheus, write_blocks

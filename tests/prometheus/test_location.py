@@ -13,8 +13,8 @@ import pytest
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
-from shared.events import Check, ProbeResults, TargetConfigured
-from shared.events.codec import decode_probe_event
+from garant.events import Check, ProbeResults, TargetConfigured
+from garant.events.codec import decode_probe_event
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 from tests.probe.test_publishing import agent, ask, read_metric
 from tests.prometheus.servers import probe_job, running_exporter, running_prometheus

@@ -6,9 +6,9 @@ import json
 import pytest
 
 from cli.outages.prometheus_history import read_history
+from garant.errors import OperatorError
+from garant.time import HOUR, parse_instant
 from services.probe.diagnose import diagnose
-from shared.errors import OperatorError
-from shared.time import HOUR, parse_instant
 from tests.probe.test_prometheus import HIDDEN, configuration, serving, try_once, vector
 
 START = parse_instant("2026-03-04T09:00:00Z")

@@ -10,14 +10,14 @@ import pytest
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant.client import send_request
+from garant.events import RequestsCounted, terms_event
+from garant.events.codec import decode_event
+from garant.time import DAY
 from services.probe.configuration.agents_file import load
 from services.probe.diagnose import diagnose
 from shared.calendar import local_date
 from shared.clock import wall_clock
-from shared.contracts.client import send_request
-from shared.events import RequestsCounted, terms_event
-from shared.events.codec import decode_event
-from shared.time import DAY
 from shared.topics import MONTHS, UPTIME_CHANGES
 from tests.probe.test_publishing import agent, ask
 from tests.prometheus.servers import running_prometheus

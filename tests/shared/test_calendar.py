@@ -10,11 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import TypeAdapter
 
+from garant.time import parse_instant
 from services.sla.audit.format_values import format_local_time
 from services.support.email.writing.translations import email_locale
 from shared import calendar
 from shared.settings import ZoneName
-from shared.time import parse_instant
 
 ZURICH = "Europe/Zurich"
 HOUR = 3_600_000

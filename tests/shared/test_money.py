@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shared.money import Amount, format_amount, format_exact, parse_amount, round_half_up
+from garant.money import Amount, format_amount, format_exact, parse_amount, round_half_up
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -90,7 +90,7 @@ def test_rounding_agrees_with_decimal_arithmetic(exact: Fraction) -> None:
 
 
 MONEY_PATH = [
-    *("shared/money.py", "shared/terms/model.py", "shared/calendar.py"),
+    *("garant/money.py", "garant/terms.py", "shared/calendar.py"),
     *("services/billing/invoices/draft.py", "services/billing/credits/balances.py"),
     *sorted(str(file.relative_to(ROOT)) for file in (ROOT / "services/sla/projections").glob("*.py")),
 ]

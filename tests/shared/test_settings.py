@@ -15,11 +15,12 @@ import services.billing.settings
 import services.sla.settings
 import services.status.settings
 import services.support.settings
+from garant.client.tokens import TokenMissing
+from garant.errors import OperatorError
 from services.billing.tables import BILLING_DATABASE
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.database import DatabaseUnusable, migrate, open_engine, write_transaction
-from shared.errors import OperatorError
-from shared.security.tokens import TokenMissing, caller_token, service_token
+from shared.security.tokens import caller_token, service_token
 from shared.settings import Settings, SettingsInvalid
 
 TOKEN = services.billing.settings.TOKEN

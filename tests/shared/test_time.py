@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shared.time import Instant, format_instant, parse_instant
+from garant.time import Instant, format_instant, parse_instant
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,8 @@ from types import SimpleNamespace
 import pytest
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ALWAYS_ON, Decision
 
-from shared.kafka.cloudevents import Origin, event_headers
+from garant.events.origin import Origin
+from shared.kafka.cloudevents import event_headers
 from shared.tracing import spans
 from shared.tracing.context import (
     TRACEPARENT,

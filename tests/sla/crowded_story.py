@@ -7,10 +7,11 @@ from datetime import timedelta
 from decimal import Decimal
 from random import Random
 
-from shared import calendar, events
-from shared.events import Event
-from shared.terms.model import Exact, Tier, Tiers
-from shared.time import DAY, HOUR, MINUTE, Instant
+from garant import events
+from garant.events import Event
+from garant.terms import Exact, Tier, Tiers
+from garant.time import DAY, HOUR, MINUTE, Instant
+from shared import calendar
 from tests.sla.story import (
     announced,
     cancelled,

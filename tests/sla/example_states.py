@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from shared.events import ProbeEvent, TicketOpened, WorkLogged
-from shared.time import MINUTE
+from garant.events import ProbeEvent, TicketOpened, WorkLogged
+from garant.time import MINUTE
 from tests.sla.probe_story import T0, WORDS, declared, result
 from tests.sla.story import (
     Story,

@@ -13,8 +13,8 @@ from typing import Any
 
 from msgspec import inspect
 
-from shared.money import Amount
-from shared.time import DAY, HOUR, Instant, format_instant
+from garant.money import Amount
+from garant.time import DAY, HOUR, Instant, format_instant
 
 
 class Raw(str):

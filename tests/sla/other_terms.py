@@ -7,8 +7,8 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
-from shared import events
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Exact, Terms, Tier, Tiers
+from garant import events
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Exact, Terms, Tier, Tiers
 from tests.sla.story import Story, instant, observed, started, state
 
 

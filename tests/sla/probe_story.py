@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Literal
 
-from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent, apply_probe_event
-from shared.events import (
+from garant.events import (
     Check,
     Evidence,
     ProbeEvent,
@@ -16,7 +15,8 @@ from shared.events import (
     TargetsObserved,
     TargetStateChanged,
 )
-from shared.time import MINUTE, Instant, parse_instant
+from garant.time import MINUTE, Instant, parse_instant
+from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent, apply_probe_event
 
 T0 = parse_instant("2026-11-02T10:01:00.000Z")
 """Slot 0 of these tests; a minute after a full hour, so that hours do not come up by chance."""

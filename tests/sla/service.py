@@ -16,6 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from cli.local.ports import free_port
+from garant.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared
+from garant.money import Amount
+from garant.time import HOUR, MINUTE, Instant, parse_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.consumer_group import RulesAwareBroker
@@ -23,12 +26,9 @@ from services.sla.runtime.gauges import GaugeUpdater
 from services.sla.runtime.journal_writer import now_ms
 from services.sla.runtime.sla_worker import SlaWorker
 from services.sla.runtime.uptime_worker import UptimeWorker
-from shared.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.publish import service_broker
-from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.waiting import WITHIN_S

@@ -15,14 +15,14 @@ from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.events import EmittedEvent, Source
+from garant.events.codec import encode, encode_entry
+from garant.money import format_amount, parse_amount
+from garant.terms import BUILT_IN, Maintenance, Terms
+from garant.time import Instant, format_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared import events
-from shared.events import EmittedEvent, Source
-from shared.events.codec import encode, encode_entry
-from shared.money import format_amount, parse_amount
-from shared.terms.model import BUILT_IN, Maintenance, Terms
-from shared.time import Instant, format_instant
 
 HOUR = 3_600_000
 ZURICH = ZoneInfo("Europe/Zurich")

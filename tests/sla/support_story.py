@@ -12,9 +12,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shared import events
-from shared.events import EmittedEvent
-from shared.terms.model import BUILT_IN, SupportTerms, Terms
+from garant import events
+from garant.events import EmittedEvent
+from garant.terms import BUILT_IN, SupportTerms, Terms
 from tests.sla.story import ZURICH, Story, When, instant, started
 
 

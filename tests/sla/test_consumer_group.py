@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cli.publish import publish_events
+from garant.events.codec import decode_entry
 from services.sla.runtime.consumer_group import (
     NameTaken,
     OwnedPartitions,
@@ -21,7 +22,6 @@ from services.sla.runtime.consumer_group import (
     member_arguments,
     share_partitions,
 )
-from shared.events.codec import decode_entry
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS, UPTIME_CHANGES

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
+from garant import events
+from garant.events import Event, ProbeEvent
+from garant.events.codec import encode, encode_entry
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.sla.projections.engine import sla_projection
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
-from shared import events
-from shared.events import Event, ProbeEvent
-from shared.events.codec import encode, encode_entry
-from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from tests.sla.probe_story import declared, result
 from tests.sla.story import (
     Story,

@@ -14,16 +14,16 @@ from datetime import date
 from msgspec.structs import replace
 
 from cli.publish import publish_events
+from garant.events import Check, Event, ProbeResult, TargetDeclared
+from garant.events.codec import decode_probe_event, encode, encode_entry
+from garant.time import MINUTE, Instant
 from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
 from services.sla.runtime.journal_writer import now_ms
 from services.sla.runtime.state_store import read_manifest
-from shared.events import Check, Event, ProbeResult, TargetDeclared
-from shared.events.codec import decode_probe_event, encode, encode_entry
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import OutgoingRecord, append_records
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
-from shared.time import MINUTE, Instant
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE, UPTIME_CHANGES
 from tests.failpoints import POINTS
 from tests.sla.conftest import StartSla

@@ -8,11 +8,11 @@ import pytest
 from prometheus_client import REGISTRY
 
 from cli.publish import publish_events
+from garant.events import TargetStateChanged
+from garant.time import DAY, MINUTE, Instant
 from services.sla.runtime.gauges import update_target_gauges
-from shared.events import TargetStateChanged
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import DAY, MINUTE, Instant
 from shared.topics import JOURNAL
 from tests.sla.probe_story import T0, UptimeStory, declared
 from tests.sla.service import sla_service

@@ -12,15 +12,15 @@ from msgspec.structs import replace
 
 from cli.audit.journal import repair
 from cli.publish import publish_events
+from garant.events import RequestsCounted, WorkLogged
+from garant.events.codec import encode
+from garant.time import HOUR, Instant
 from services.sla.audit.journal_repair import apply_repair, plan_repair
 from services.sla.audit.missing_entries import compare_inputs
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.journal_writer import now_ms
-from shared.events import RequestsCounted, WorkLogged
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_partition
-from shared.time import HOUR, Instant
 from shared.topics import (
     DEAD_LETTERS,
     JOURNAL,

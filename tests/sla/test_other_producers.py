@@ -9,15 +9,15 @@ import pytest
 from msgspec.structs import replace
 
 from cli.publish import publish_events
+from garant.events import FirstResponseSent, TermsPublished, TicketOpened
+from garant.events.codec import encode
+from garant.terms import BUILT_IN
+from garant.time import Instant
 from services.sla.runtime.journal_entries import RULES, encode_record, read_entry
 from services.sla.runtime.journal_writer import now_ms
-from shared.events import FirstResponseSent, TermsPublished, TicketOpened
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_ranges, read_topic
 from shared.kafka.ordered_producer import append_records, partition_of
 from shared.kafka.publish import service_broker
-from shared.terms.model import BUILT_IN
-from shared.time import Instant
 from shared.topics import (
     DEAD_LETTERS,
     DEADLINES,

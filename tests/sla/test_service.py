@@ -8,12 +8,12 @@ from datetime import date
 from msgspec.structs import replace
 
 from cli.publish import publish_events
-from shared.events import TermsPublished, TicketClosed, TicketOpened
-from shared.events.codec import encode
+from garant.events import TermsPublished, TicketClosed, TicketOpened
+from garant.events.codec import encode
+from garant.terms import BUILT_IN, WEEKDAYS, Week
+from garant.time import HOUR, MINUTE, Instant
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN, WEEKDAYS, Week
-from shared.time import HOUR, MINUTE, Instant
 from shared.topics import (
     DEAD_LETTERS,
     DEADLINES,

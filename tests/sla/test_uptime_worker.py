@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from cli.publish import publish_events
-from shared.events import (
+from garant.events import (
     MAX_EVIDENCE,
     MAX_RESULTS,
     CheckOutcome,
@@ -14,10 +14,10 @@ from shared.events import (
     ProbeResults,
     TargetStateChanged,
 )
-from shared.events.codec import encode
+from garant.events.codec import encode
+from garant.time import MINUTE, Instant
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import MINUTE, Instant
 from shared.topics import DEAD_LETTERS, PROBE_RESULTS, UPTIME_CHANGES
 from tests.sla.probe_story import T0, declared
 from tests.sla.service import sla_service, values

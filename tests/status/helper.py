@@ -9,6 +9,9 @@ import msgspec
 import pytest
 from sqlalchemy import Engine, select
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.time import HOUR, Instant, parse_instant
 from services.status.site.model import (
     Component,
     ComponentOutage,
@@ -21,10 +24,7 @@ from services.status.site.model import (
 )
 from services.status.subscribers.subscriptions import Limits, confirm_subscription, request_subscription
 from services.status.tables import notifications, subscribers, webhook_calls
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
 from shared.database import read_transaction, write_transaction
-from shared.time import HOUR, Instant, parse_instant
 from tests.databases import KINDS, SetClock
 from tests.status import sites
 from tests.status.sites import same

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from garant.client.status.targets import Condition
+from garant.events import TermsPublished
+from garant.events.codec import encode
+from garant.time import MINUTE
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
 from services.status.site.model import Component, Site
-from shared.contracts.status.targets import Condition
-from shared.events import TermsPublished
-from shared.events.codec import encode
 from shared.locales.locale import LANGUAGES
-from shared.time import MINUTE
 from shared.topics import TOPIC_OF
 from tests.sla.story import When, instant
 

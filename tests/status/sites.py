@@ -7,6 +7,9 @@ from random import Random
 
 import msgspec
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.renderer import PageRenderer
 from services.status.site.model import (
@@ -27,10 +30,7 @@ from services.status.site.model import (
     mark_incidents,
 )
 from services.status.terms.public_terms import public_terms
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, Plan
 from shared.terms.versions import TermsVersion
 
 ZONE = "Europe/Zurich"

@@ -8,13 +8,7 @@ from typing import Any
 
 import pytest
 
-from services.sla.figures.budget_book import BudgetBook
-from services.sla.figures.replica import JournalReplica
-from services.status import metrics
-from services.status.gauges import budget_series, keep_gauges, targets_not_up
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.target_view import TargetViews
-from shared.events import (
+from garant.events import (
     Check,
     MaintenanceAnnounced,
     MaintenanceCancelled,
@@ -23,9 +17,15 @@ from shared.events import (
     TargetDeclared,
     TargetStateChanged,
 )
+from garant.terms import BUILT_IN_OUTAGE
+from garant.time import DAY, HOUR, MINUTE, Instant
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.replica import JournalReplica
+from services.status import metrics
+from services.status.gauges import budget_series, keep_gauges, targets_not_up
+from services.status.targets.latest_results import LatestResults
+from services.status.targets.target_view import TargetViews
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN_OUTAGE
-from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import PROBE_TARGETS
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, instant, observed, started, state

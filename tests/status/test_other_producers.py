@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 from kafka import KafkaAdminClient
 
+from garant.errors import Unavailable
+from garant.events import CheckOutcome, ProbeResults
+from garant.events.codec import encode
+from garant.time import DAY, HOUR, MINUTE
 from services.status.targets.latest_results import LatestResults
 from shared.database import wall_clock
-from shared.errors import Unavailable
-from shared.events import CheckOutcome, ProbeResults
-from shared.events.codec import encode
 from shared.kafka.security import blocking_arguments
-from shared.time import DAY, HOUR, MINUTE
 from shared.topics import JOURNAL, PROBE_RESULTS, TERMS_EVENTS, UPTIME_CHANGES
 from tests.librdkafka import CODECS, Raw, produce
 from tests.sla.service import sla_service

@@ -23,9 +23,9 @@ import pytest
 
 from cli.local.ports import free_port, port_taken
 from cli.publish import publish_events
+from garant.events import State, TargetStateChanged
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock
-from shared.events import State, TargetStateChanged
 from shared.settings import KafkaSettings
 from shared.web.webhook_signature import signed_headers
 from tests.faults.garant_processes import GarantProcess, process_starter

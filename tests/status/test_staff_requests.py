@@ -10,13 +10,13 @@ from contextlib import closing
 import pytest
 
 from cli.local.ports import free_port
+from garant.events.codec import encode
+from garant.terms import BUILT_IN
+from garant.time import DAY, HOUR, format_instant
 from services.status.publishing.event_publisher import EventPublisher
 from shared.calendar import local_date
 from shared.database import wall_clock
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_topic
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR, format_instant
 from shared.topics import JOURNAL, PROBE_TARGETS, REJECTED, TERMS_EVENTS, UPTIME_CHANGES
 from tests.commands.helper import garant, refusal
 from tests.librdkafka import Raw, open_producer, send, wait_for_markers

@@ -20,6 +20,10 @@ import httpx2 as httpx
 import uvicorn
 from sqlalchemy import Engine, Table, insert, select, update
 
+from garant.client.support.contacts import Contact
+from garant.events import Event
+from garant.events.codec import decode_event
+from garant.time import Instant, parse_instant
 from services.support.api import build_api
 from services.support.contacts.contacts import put_contact
 from services.support.email.imap.mailbox import FetchedEmail
@@ -37,11 +41,7 @@ from services.support.tables import (
     ticket_events,
     tickets,
 )
-from shared.contracts.support.contacts import Contact
 from shared.database import next_number, write_transaction
-from shared.events import Event
-from shared.events.codec import decode_event
-from shared.time import Instant, parse_instant
 from tests.databases import KINDS, SetClock, migrated_database
 from tests.mail.servers import MailServer
 

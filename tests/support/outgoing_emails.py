@@ -7,9 +7,9 @@ from pathlib import Path
 import trustme
 from sqlalchemy import Connection, Engine
 
+from garant.client.support.outbox import ListedEmail
 from services.support.email.sending.outbox import list_emails, queue_email
 from services.support.email.writing.compose_email import Email, make_message_id
-from shared.contracts.support.outbox import ListedEmail
 from shared.database import read_transaction, wall_clock, write_transaction
 from tests.support.helper import ANNA, OUR_ADDRESS
 

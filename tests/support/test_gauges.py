@@ -5,9 +5,9 @@ from __future__ import annotations
 import httpx2 as httpx
 from sqlalchemy import Engine
 
+from garant.time import SECOND, Instant, parse_instant
 from services.support import metrics
 from services.support.gauges import update_gauges
-from shared.time import SECOND, Instant, parse_instant
 from tests.databases import SetClock
 from tests.support.helper import add_quota, add_subscription, set_deadline, store_email
 

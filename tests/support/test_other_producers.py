@@ -7,12 +7,12 @@ from datetime import date
 
 from sqlalchemy import select
 
+from garant.events import SubscriptionCancelled
+from garant.events.codec import encode
 from services.support.consumer import subscribe, wait_for_subscriptions
 from services.support.settings import SupportSettings
 from services.support.tables import activity, subscriptions
 from shared.database import read_transaction, wall_clock
-from shared.events import SubscriptionCancelled
-from shared.events.codec import encode
 from shared.runtime.service_runner import KafkaConnection
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.librdkafka import Raw, produce

@@ -18,18 +18,19 @@ from sqlalchemy import select
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant.client.support.contacts import Contact
+from garant.events import JournalPosition, ResponseDue, SubscriptionStarted, TicketOpened, TicketUncovered
+from garant.events.codec import decode_emitted_event, decode_event, encode
+from garant.events.origin import ORIGIN
+from garant.money import Amount
 from services.support.app import serve
 from services.support.contacts.contacts import put_contact
 from services.support.email.writing.translations import format_instant
 from services.support.metrics import REGISTRY
 from services.support.tables import SUPPORT_DATABASE, messages, outgoing_emails, tickets
-from shared.contracts.support.contacts import Contact
 from shared.database import migrate, open_engine, wall_clock, write_transaction
-from shared.events import JournalPosition, ResponseDue, SubscriptionStarted, TicketOpened, TicketUncovered
-from shared.events.codec import decode_emitted_event, decode_event, encode
 from shared.kafka.blocking_reader import read_topic
-from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
-from shared.money import Amount
+from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, DEADLINES, QUOTA, TERMS_EVENTS, TICKET_EVENTS
 from tests.mail.servers import BOUNCING_DOMAIN, MailServer

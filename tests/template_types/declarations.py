@@ -50,16 +50,16 @@ def _find_class(name: str) -> str:
         return name
     for classes in (
         _STANDARD,
-        _list_classes("shared/contracts", "services/console"),
-        _list_classes("shared"),
-        _list_classes("services/sla/audit"),
+        _list_classes("garant/client", "shared/requests", "services/console"),
+        _list_classes("garant", "shared"),
+        _list_classes("services/sla"),
     ):
         found = [one for one in classes if f".{one}".endswith(f".{name}")]
         if len(found) > 1:
             raise Uncheckable(f"qualify {name} with the end of its module's path: {' or '.join(found)}")
         if found:
             return found[0]
-    raise Uncheckable(f"there is no class {name} in shared, services/console or services/sla/audit")
+    raise Uncheckable(f"there is no class {name} in garant, shared, services/console or services/sla")
 
 
 @cache

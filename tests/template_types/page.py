@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterable
 from datetime import date
 from typing import Any, Generic, TypeVar
 
+from garant.client.status.late_facts import LateFact
 from services.console.access.people import Person
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
-from shared.contracts.status.late_facts import LateFact
 from shared.figures.late_wording import WordedFact
 from shared.locales.locale import Language, Locale
 

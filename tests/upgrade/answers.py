@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from shared.contracts.client import BILLING, STATUS, SUPPORT
+from garant.client import BILLING, STATUS, SUPPORT
 
 Answers = dict[str, Any]
 """By question, which is a service and a path: "billing /invoices"."""

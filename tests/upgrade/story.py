@@ -10,10 +10,10 @@ from pathlib import Path
 
 import httpx2 as httpx
 
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.terms import BUILT_IN
 from shared.calendar import add_months, local_date, month_of
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.database import wall_clock
-from shared.terms.model import BUILT_IN
 from tests.garant_up import Garant
 from tests.waiting import eventually
 

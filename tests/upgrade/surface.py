@@ -34,7 +34,7 @@ from pydantic_settings import BaseSettings
 Surface = dict[str, set[str]]
 Things = Iterator[tuple[str, Iterable[str]]]
 
-PACKAGES = ("cli", "services", "shared")
+PACKAGES = ("cli", "garant", "services", "shared")
 
 
 def find_breaks(released: Surface, now: Surface) -> list[str]:

@@ -8,8 +8,8 @@ import sys
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
-
 from shared.contracts.answer import pydantic_model
+
 from shared.old_paths.table import METHODS, MODULES, NAMES
 from tests.source_files import ROOT, module, read_product
 
@@ -31,11 +31,34 @@ print(services.billing.write_offs.amounts is amounts, vat.__name__)
 def test_a_module_that_became_a_package_loads_its_names_when_they_are_asked_for():
     program = """
 import sys, shared.terms
-print("shared.terms.model" in sys.modules)
+print("garant.terms" in sys.modules)
 from shared.terms import *
 print(Terms.__module__)
 """
-    assert run(program) == "False\nshared.terms.model\n"
+    assert run(program) == "False\ngarant.terms\n"
+
+
+def test_old_names_reach_a_module_of_garant_that_was_imported_before_shared():
+    program = """
+import sys, garant.client.author, garant.client.billing.seller
+print("shared" in sys.modules)
+from shared.web.author import author_column
+from shared.contracts.billing.seller import Seller
+print(author_column().name, callable(Seller.rates_for))
+"""
+    assert run(program) == "False\nauthor True\n"
+
+
+def test_the_contracts_are_still_one_package_with_their_client_and_requests():
+    program = """
+import shared.contracts.client, shared.contracts.billing.requests.credits
+from shared.contracts import client, request_body
+from shared.contracts.support import handover, requests, tickets
+from shared.contracts.status.checks import ProbeCheck
+print(shared.contracts.client.BILLING is client.BILLING, ProbeCheck(check="https:443/").check)
+print(shared.contracts.billing.requests.credits.__name__, requests.__name__)
+"""
+    assert run(program) == "True https:/\nshared.requests.billing.credits shared.requests.support\n"
 
 
 def test_a_class_that_was_pickled_under_its_old_path_is_found():

@@ -41,7 +41,7 @@ CHANGES = [
         "route console GET /events: is gone",
     ),
     (
-        "shared/contracts/billing/invoices.py",
+        "garant/client/billing/invoices.py",
         r" +void_reason: .*\n",
         "",
         "route billing GET /invoices answer: has lost void_reason",
@@ -65,7 +65,7 @@ CHANGES = [
         "chart schema: has lost fullnameOverride",
     ),
     (
-        "shared/events/subscriptions.py",
+        "garant/events/subscriptions.py",
         r" +language: .*\n",
         "",
         "event SubscriptionStarted: has lost language",

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.terms import BUILT_IN
 from shared.calendar import local_date, month_of, next_month
-from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.database import wall_clock
 from shared.kafka.topic_admin import change_topic_settings, describe_topic_settings
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
 from shared.topics import PROBE_RESULTS
 from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
 from tests.upgrade.answers import Answers, find_losses, read_answers

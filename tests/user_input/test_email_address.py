@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shared.user_input.email_address import InvalidAddress, domain_of, domains_aligned, normalize_address
+from garant.email_address import InvalidAddress, domain_of, domains_aligned, normalize_address
 
 
 @pytest.mark.parametrize(

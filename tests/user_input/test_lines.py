@@ -7,8 +7,8 @@ from click.testing import CliRunner
 
 from cli.audit.replay import replay
 from cli.publish import Unpublishable, publish, read_events
-from shared.events.codec import encode
-from shared.terms.model import BUILT_IN
+from garant.events.codec import encode
+from garant.terms import BUILT_IN
 from shared.user_input.lines import MAX_LINE_BYTES
 
 STARTED = {

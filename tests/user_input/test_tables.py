@@ -10,7 +10,7 @@ from datetime import date, datetime, timedelta
 import pytest
 from openpyxl import Workbook
 
-from shared.time import HOUR, format_instant
+from garant.time import HOUR, format_instant
 from shared.user_input.dates import read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.numbers import find_currency, read_amount, read_percent

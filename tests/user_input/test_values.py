@@ -10,7 +10,7 @@ from babel.numbers import format_currency
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from shared.time import HOUR, MINUTE, SECOND, format_instant
+from garant.time import HOUR, MINUTE, SECOND, format_instant
 from shared.user_input.addresses import read_addresses
 from shared.user_input.countries import country_names, read_country
 from shared.user_input.dates import find_date_order, read_date, read_moment

@@ -13,16 +13,16 @@ from sqlalchemy import Engine, select
 
 from cli.audit.checks.findings import Difference, Findings, differing_fields
 from cli.audit.checks.topic_source import TopicSource
+from garant.events import BillingEvent, CreditApproved, CreditSettled
+from garant.events.codec import Undecodable, decode_billing_event
+from garant.events.origin import ORIGIN, parse_origin
+from garant.money import format_amount
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import CREDIT_OUTBOX, credit_events, credit_outbox, ledger_entries
 from shared.database import read_transaction
-from shared.events import BillingEvent, CreditApproved, CreditSettled
-from shared.events.codec import Undecodable, decode_billing_event
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN, parse_origin
 from shared.locales.plurals import counted
-from shared.money import format_amount
 from shared.topics import BILLING_CREDITS
 
 

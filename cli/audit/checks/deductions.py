@@ -15,6 +15,8 @@ from msgspec import Struct
 from sqlalchemy import Engine, Row
 
 from cli.audit.checks.verification import Difference
+from garant.errors import OperatorError
+from garant.money import Amount, format_amount
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.transfers.connectors.connector import (
     Connector,
@@ -34,9 +36,7 @@ from services.billing.transfers.connectors.registry import (
 )
 from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
-from shared.errors import OperatorError
 from shared.locales.plurals import plural
-from shared.money import Amount, format_amount
 
 _NOT_RECORDED = "it is not recorded which system"
 """Release 0.1.0 did not record it, and a restore does not bring it back."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 from msgspec import Struct
 
-from shared.contracts.status.late_facts import LateFact
+from garant.client.status.late_facts import LateFact
 
 
 class Difference(Struct, frozen=True):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from sqlalchemy import Engine, func, select
 
 from cli.audit.checks.findings import Difference
+from garant.money import format_amount
 from services.billing.customers.vat import total_with_vat
 from services.billing.invoices.store import read_invoice
 from services.billing.restore.lost_totals import draft_lost_invoice
@@ -15,7 +16,6 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import invoice_lines, invoices, voids
 from shared.database import read_transaction
-from shared.money import format_amount
 
 
 def compare_invoice_totals(billing: Engine, settings: BillingSettings) -> Iterator[Difference]:

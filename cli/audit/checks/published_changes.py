@@ -9,8 +9,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from cli.audit.checks.findings import Difference
-from services.sla.projections.states.uptime_projection import UptimeEvent
-from shared.events import (
+from garant.events import (
     DowntimeCorrected,
     Event,
     RequestsCounted,
@@ -18,10 +17,12 @@ from shared.events import (
     TargetsObserved,
     TargetStateChanged,
 )
-from shared.events.codec import Undecodable, decode_event
+from garant.events.codec import Undecodable, decode_event
+from garant.events.origin import ORIGIN, Origin, parse_origin
+from garant.time import format_instant, plausible_instant
+from services.sla.projections.states.uptime_projection import UptimeEvent
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, parse_origin
-from shared.time import format_instant, plausible_instant
+from shared.kafka.cloudevents import AUTHOR
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 
 

@@ -26,17 +26,17 @@ from cli.audit.checks.published_changes import (
 )
 from cli.audit.checks.topic_source import TopicSource
 from cli.audit.checks.uptime_replay import UptimeReplay
+from garant.events import ProbeResults, TargetDeclared, TargetsObserved, TargetStateChanged
+from garant.events.codec import Undecodable, decode_probe_event, encode
+from garant.time import DAY, format_instant, plausible_instant
 from services.sla.audit.partition_replay import useful_processes
 from services.sla.audit.worker_processes import run_tasks
 from services.sla.projections.states.quorum import QuorumPolicy
 from services.sla.projections.states.state_codec import STATE_VERSION, decode_states
 from services.sla.projections.states.uptime_projection import UptimeEvent
-from shared.events import ProbeResults, TargetDeclared, TargetsObserved, TargetStateChanged
-from shared.events.codec import Undecodable, decode_probe_event, encode
 from shared.kafka.blocking_reader import Record
 from shared.kafka.permissions import PermissionMissing
 from shared.locales.plurals import counted
-from shared.time import DAY, format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 
 _CHANGE, _HOUR = TargetStateChanged.__name__, TargetsObserved.__name__

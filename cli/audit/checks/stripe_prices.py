@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from sqlalchemy import Engine
 
 from cli.audit.checks.findings import Difference, Findings
+from garant.time import SECOND
 from services.billing.stripe_sync.account import Account, Get, connect
 from services.billing.stripe_sync.apply import plan_histories, read_predecessors
 from services.billing.stripe_sync.history import History
@@ -19,7 +20,6 @@ from shared.calendar import local_date
 from shared.customer_import.report import RowResult
 from shared.database import Clock, read_transaction
 from shared.locales.plurals import counted
-from shared.time import SECOND
 
 _SLA_COLUMNS = ("price", "plan", "deployment", "targets", "ends_on")
 

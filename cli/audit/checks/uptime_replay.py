@@ -13,6 +13,8 @@ from typing import Literal
 
 from msgspec.structs import replace
 
+from garant.events import Check, ProbeEvent, TargetDeclared, TargetsObserved
+from garant.time import HOUR, SECOND, Instant
 from services.sla.projections.states.quorum import QuorumPolicy
 from services.sla.projections.states.uptime_projection import (
     MAX_CLOCK_AHEAD,
@@ -21,8 +23,6 @@ from services.sla.projections.states.uptime_projection import (
     UptimeEvent,
     apply_probe_event,
 )
-from shared.events import Check, ProbeEvent, TargetDeclared, TargetsObserved
-from shared.time import HOUR, SECOND, Instant
 
 
 class UptimeReplay:

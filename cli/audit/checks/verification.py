@@ -29,6 +29,10 @@ from cli.audit.snapshot_proof import (
     restore_proved_history,
     saved_positions,
 )
+from garant.events import CreditGranted, EmittedEvent, JournalPosition
+from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, encode
+from garant.events.restatements import encode_without_digest
+from garant.money import Amount, format_amount
 from services.billing.tables import ledger_entries, positions, quarantine
 from services.sla.audit.partition_replay import Replayed, new_history, replay_partitions
 from services.sla.checkpoints.check import CheckedCheckpoints
@@ -37,11 +41,7 @@ from services.sla.runtime.journal import Journal
 from services.sla.runtime.newer_python import find_divergence, find_restatements
 from shared.database import read_transaction
 from shared.database.consumer_offsets import partition_name, read_offsets
-from shared.events import CreditGranted, EmittedEvent, JournalPosition
-from shared.events.codec import Undecodable, decode_credit, decode_emitted_event, encode
-from shared.events.restatements import encode_without_digest
 from shared.locales.plurals import counted
-from shared.money import Amount, format_amount
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, REJECTED, TOPIC_OF, Topic
 

@@ -20,6 +20,7 @@ from cli.audit.checks.topic_source import KafkaTopics, TopicSource
 from cli.audit.checks.verification import compare_replay
 from cli.audit.replay_progress import ReplayProgress
 from cli.local.find_broker import connect_kafka
+from garant.time import DAY
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
 from services.sla.runtime.journal_routing import INPUT_TOPICS
@@ -28,7 +29,6 @@ from shared.kafka.open_transactions import find_open_transactions
 from shared.kafka.permissions import PermissionMissing
 from shared.locales.plurals import counted
 from shared.settings import HomeSettings
-from shared.time import DAY
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, Topic
 
 _INPUTS = "The input topics with the journal"

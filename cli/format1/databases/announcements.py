@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from datetime import date, timedelta
 
+from garant.events import DowntimeCorrected, MaintenanceAnnounced
+from garant.time import HOUR
 from services.status.history.conditions import public_id
 from shared.calendar import day_start, next_month
-from shared.events import DowntimeCorrected, MaintenanceAnnounced
-from shared.time import HOUR
 
 _ANY_ZONE_MS = 14 * HOUR
 

@@ -9,8 +9,8 @@ from typing import TypeVar
 from cli.format1.converted_history import ConvertedHistory
 from cli.format1.databases.old_database import OldDatabase
 from cli.format1.old_topics import NotConverted
+from garant.events.codec import Undecodable, decode_credit, encode
 from shared.database.consumer_offsets import partition_name
-from shared.events.codec import Undecodable, decode_credit, encode
 from shared.topics import CREDITS, Topic
 
 T = TypeVar("T")

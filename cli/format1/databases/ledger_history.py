@@ -7,6 +7,9 @@ from functools import partial
 
 from sqlalchemy import Connection, select
 
+from garant.events.billing import CreditSettled, SettledBy
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import publish_approved, record_use
 from services.billing.credits.ledger import read_entries
@@ -14,9 +17,6 @@ from services.billing.invoices.price_settlement import NOT_OWED, read_changes_of
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from services.billing.tables import CREDIT_OUTBOX, ledger_entries
 from shared.clock import wall_clock
-from shared.events.billing import CreditSettled, SettledBy
-from shared.money import Amount
-from shared.time import Instant
 
 _SETTLED_BY: dict[str, SettledBy] = {"deduction": "invoice", "reversal": "void", "settlement": "hand"}
 _PRICE_NOTE = "before the upgrade, a new price counted from the next term"

@@ -12,11 +12,11 @@ from cli.format1.databases.history import read_events
 from cli.format1.databases.new_database import NewDatabase
 from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.positions import is_handled
+from garant import events
+from garant.events.codec import decode_emitted_event, encode
 from services.support.email.reading.threads import message_id_digest
 from services.support.notifications.pending_notifications import make_id
 from services.support.tables import ERASED, PENDING
-from shared import events
-from shared.events.codec import decode_emitted_event, encode
 from shared.topics import DEADLINES, NOTICES, QUOTA
 
 IN_DOUBT = "interrupted before the upgrade: it may have arrived. Check the relay's log before you resend it"

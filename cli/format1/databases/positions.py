@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cli.format1.databases.old_database import OldDatabase
-from shared.events import JournalPosition
+from garant.events import JournalPosition
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TICKET_EVENTS, Topic
 
 _EVENTS_PER_ENTRY = 1 << 20

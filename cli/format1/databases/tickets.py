@@ -8,9 +8,9 @@ import msgspec
 
 from cli.format1.databases.old_database import OldDatabase, Values
 from cli.format1.databases.outgoing_emails import read_threads
+from garant.time import parse_instant
 from services.support.email.reading.threads import message_id_digest
 from services.support.tickets.ticket_events import email_origin
-from shared.time import parse_instant
 
 _MOVED, _EMAIL = "assigned/", "mail/"
 

@@ -11,8 +11,8 @@ from sqlalchemy import text
 
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.databases.old_database import open_old_databases
+from garant.money import format_amount
 from shared.database import open_read_only, read_transaction
-from shared.money import format_amount
 
 
 class Total(NamedTuple):

@@ -16,17 +16,17 @@ from cli.local.demo.subscription import EVERY_OUTAGE
 from cli.local.demo.wait import wait_until
 from cli.local.find_broker import find_kafka
 from cli.publish import publish_events
+from garant.client import BILLING
+from garant.client.billing.credits import LIST_SUBSCRIPTION_CREDITS
+from garant.client.billing.subscriptions import CHANGE_SUBSCRIPTION
+from garant.client.status.targets import CORRECT_DOWNTIME
+from garant.events import SubscriptionChanged, terms_event
+from garant.terms import BUILT_IN, Claim, CreditTerms, Plan
+from garant.time import HOUR, MINUTE, SECOND, Instant, format_instant
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
-from shared.contracts.billing.credits import LIST_SUBSCRIPTION_CREDITS
-from shared.contracts.billing.subscriptions import CHANGE_SUBSCRIPTION
-from shared.contracts.client import BILLING
-from shared.contracts.status.targets import CORRECT_DOWNTIME
-from shared.events import SubscriptionChanged, terms_event
 from shared.runtime.demonstration import DEMO_TERMS_WITH_CLAIMS
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN, Claim, CreditTerms, Plan
-from shared.time import HOUR, MINUTE, SECOND, Instant, format_instant
 
 _SUBSCRIPTION, _TARGET, _PLAN = "alpine-analytics", "alpine-cloud", "dedicated"
 _MARGIN_MS = 10 * SECOND

@@ -14,10 +14,11 @@ from cli.local.empty.installation import is_marked_empty
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
-from shared.contracts.client import send_request
-from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
-from shared.security.private_files import home_folder, make_private_folder
-from shared.time import format_instant
+from garant.client import send_request
+from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
+from garant.home import home_folder
+from garant.time import format_instant
+from shared.security.private_files import make_private_folder
 
 TARGET = "demo-app"
 _CHANGE_S = 120.0

@@ -16,7 +16,7 @@ from imapclient import IMAPClient
 from cli.local.demo.settings import DemoSettings
 from cli.local.demo.wait import DemoFailed
 from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, STAFF, SUPPORT
-from shared.security.private_files import home_folder
+from garant.home import home_folder
 from shared.security.tokens import caller_token
 
 _WAIT_S = 120

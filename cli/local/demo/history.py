@@ -33,26 +33,26 @@ from cli.local.demo.wait import DemoFailed, wait_until
 from cli.local.find_broker import find_kafka
 from cli.local.settings import LocalSettings
 from cli.publish import publish_events
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.client.billing.credits import LIST_SUBSCRIPTION_CREDITS
+from garant.client.billing.customers import PUT_CUSTOMER
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
+from garant.client.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT
+from garant.client.status.maintenance import PLAN_MAINTENANCE
+from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET
+from garant.client.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
+from garant.client.support.tickets import LIST_TICKETS
+from garant.events import Event, TargetsObserved, TargetStateChanged
+from garant.home import home_folder
+from garant.terms import BUILT_IN
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.billing.backdate import open_database as open_billing
 from services.billing.settings import BillingSettings
 from services.support.backdate import open_database as open_support
 from services.support.settings import SupportSettings
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
-from shared.contracts.billing.credits import LIST_SUBSCRIPTION_CREDITS
-from shared.contracts.billing.customers import PUT_CUSTOMER
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
-from shared.contracts.client import BILLING, STATUS, SUPPORT
-from shared.contracts.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT
-from shared.contracts.status.maintenance import PLAN_MAINTENANCE
-from shared.contracts.status.targets import CORRECT_DOWNTIME, GET_TARGET
-from shared.contracts.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
-from shared.contracts.support.tickets import LIST_TICKETS
-from shared.events import Event, TargetsObserved, TargetStateChanged
-from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from shared.topics import JOURNAL
 from shared.user_input.yaml_document import read_bundled
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cli.local.demo.wait import wait_until
-from shared.events import Event
-from shared.events.codec import decode_entry, decode_event
+from garant.events import Event
+from garant.events.codec import decode_entry, decode_event
 from shared.kafka.blocking_reader import open_reader, read_topic
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL

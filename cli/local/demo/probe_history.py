@@ -9,12 +9,12 @@ from datetime import timedelta
 from msgspec import Struct
 
 from cli.local.ports import HOST
+from garant.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME
+from garant.time import DAY, HOUR, MINUTE, Instant
 from shared.calendar import add_months, day_start, local_date, month_of, next_month
 from shared.clock import Clock, wall_clock
-from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME
 from shared.terms.rules import allowed_downtime
-from shared.time import DAY, HOUR, MINUTE, Instant
 
 HISTORY_DAYS = 90
 LOCATIONS = ("zurich", "geneva", "lugano")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from cli.local.demo.wait import wait_until
-from shared.contracts.client import STATUS, RequestRefused
-from shared.contracts.endpoint import Endpoint
+from garant.client import STATUS, RequestRefused
+from garant.client.endpoint import Endpoint
 
 T = TypeVar("T")
 

@@ -11,18 +11,18 @@ from msgspec.structs import replace
 from cli.local.find_broker import find_kafka
 from cli.local.mail_server import CUSTOMER
 from cli.publish import publish_events
+from garant.client import BILLING, SUPPORT
+from garant.client.billing.customers import PUT_CUSTOMER
+from garant.client.billing.invoices import ISSUE_INVOICES
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
+from garant.client.support.contacts import PUT_CONTACT
+from garant.events import TermsPublished
+from garant.events.codec import decode_event
+from garant.terms import BUILT_IN, BUILT_IN_OUTAGE
 from shared.calendar import local_date, month_of, next_month
-from shared.contracts.billing.customers import PUT_CUSTOMER
-from shared.contracts.billing.invoices import ISSUE_INVOICES
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
-from shared.contracts.client import BILLING, SUPPORT
-from shared.contracts.support.contacts import PUT_CONTACT
-from shared.events import TermsPublished
-from shared.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
 from shared.runtime.demonstration import DEMO_TERMS, DEMO_VERSIONS
 from shared.settings import KafkaSettings
-from shared.terms.model import BUILT_IN, BUILT_IN_OUTAGE
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"

@@ -16,15 +16,15 @@ from sqlalchemy import Engine
 
 from cli.local.demo.probe_history import Outage
 from cli.local.mail_server import AUTHSERV_ID
+from garant import events
+from garant.client.author import set_author
+from garant.terms import BUILT_IN, BUILT_IN_SUPPORT
+from garant.time import HOUR, MINUTE, SECOND, Instant
 from services.sla.projections.measures.support_hours import SupportHours
 from services.support import backdate
 from services.support.settings import SupportSettings
-from shared import events
 from shared.calendar import day_start, local_date
-from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT
-from shared.time import HOUR, MINUTE, SECOND, Instant
 from shared.user_input.yaml_document import read_bundled
-from shared.web.author import set_author
 
 _TICKETS = Path(__file__).parent / "tickets.yaml"
 _SATURDAY = 5

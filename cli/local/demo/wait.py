@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from shared.contracts.client import RequestRefused
-from shared.errors import OperatorError
+from garant.client import RequestRefused
+from garant.errors import OperatorError
 
 T = TypeVar("T")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.security.private_files import create_atomically
 
 DEMO_PROBES_NAME = "demo-probes.yaml"

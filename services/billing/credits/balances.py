@@ -13,9 +13,9 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from shared.choices import CreditStatus
-from shared.money import Amount
-from shared.time import Instant
+from garant.choices import CreditStatus
+from garant.money import Amount
+from garant.time import Instant
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
 """What an entry records:

@@ -10,8 +10,8 @@ from typing import Any, Literal
 
 from msgspec import Struct, convert
 
-from shared.decoding import decoded_in_threads
-from shared.events import Credit
+from garant.decoding import decoded_in_threads
+from garant.events import Credit
 
 
 class _Claim(Struct):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
+from garant.client.billing.credits import CreditResponse
 from services.billing.credits.balances import CreditBalance
-from shared.contracts.billing.credits import CreditResponse
 
 
 def credit_fields(balance: CreditBalance, today: date) -> dict[str, Any]:

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from sqlalchemy import Connection
 
+from garant.events import CreditApproved
+from garant.time import MINUTE
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.tables import credit_queue
 from shared.database import Clock, insert_all
-from shared.events import CreditApproved
-from shared.time import MINUTE
 
 GATHER_MS = 5 * MINUTE
 """How long a credit waits for others of its account, so that they are in one email."""

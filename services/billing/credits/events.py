@@ -13,15 +13,15 @@ from typing import Any
 
 from sqlalchemy import Connection, insert, select
 
+from garant.events import CreditApproved, CreditSettled
+from garant.events.billing import SettledBy
+from garant.events.codec import decode_billing_event
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.credits.email_queue import queue_credits
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
-from shared.events import CreditApproved, CreditSettled
-from shared.events.billing import SettledBy
-from shared.events.codec import decode_billing_event
-from shared.money import Amount
-from shared.time import Instant
 
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:

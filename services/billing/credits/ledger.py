@@ -29,6 +29,12 @@ from sqlalchemy import (
     text,
 )
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import Credit
+from garant.events.codec import decode_credit, encode
+from garant.events.restatements import encode_without_digest, is_restatement
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credits.claims.coverage import apply_claims
 from services.billing.credits.conditions import read_conditions
@@ -57,14 +63,8 @@ from services.billing.tables import (
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.database.consumer_offsets import advance_offsets
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import Credit
-from shared.events.codec import decode_credit, encode
-from shared.events.restatements import encode_without_digest, is_restatement
-from shared.money import Amount
 from shared.runtime.failpoints import failpoint
 from shared.terms.credit_periods import split_credit_id
-from shared.time import Instant
 
 BookingResult = Literal["booked", "held", "repeat", "quarantined"]
 """What became of a credit:

@@ -11,7 +11,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from shared.money import UNITS_PER_EURO, Amount, parse_amount
+from garant.money import UNITS_PER_EURO, Amount, parse_amount
 
 HoldReason = Literal["account-day", "day", "held-credit"]
 """Why a revision is held:

@@ -9,11 +9,11 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Engine, Row, insert, select, update
 
+from garant.client.author import current_author
+from garant.errors import NotFound
 from services.billing.credits.search import credit_subscription, read_credit
 from services.billing.tables import credit_links
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import NotFound
-from shared.web.author import current_author
 
 
 def find_link(connection: Connection, credit: str) -> Row[Any] | None:

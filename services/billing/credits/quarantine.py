@@ -9,11 +9,11 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, func, select, update
 
+from garant.errors import NotFound
+from garant.events import Credit
+from garant.time import Instant
 from services.billing.tables import quarantine, values_of
 from shared.database import Clock, insert_missing
-from shared.errors import NotFound
-from shared.events import Credit
-from shared.time import Instant
 
 
 def quarantine_credit(

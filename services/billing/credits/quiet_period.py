@@ -13,10 +13,10 @@ from collections.abc import Collection
 from msgspec import Struct
 from sqlalchemy import BigInteger, BindParameter, Connection, bindparam, select, union
 
+from garant.events import SubscriptionCancelled, SubscriptionChanged
+from garant.time import DAY, MINUTE, Instant
 from services.billing.subscriptions.store import select_with_event
 from services.billing.tables import MAX_IN_QUERY, ledger_entries, subscription_events
-from shared.events import SubscriptionCancelled, SubscriptionChanged
-from shared.time import DAY, MINUTE, Instant
 
 _LONGEST_MS = DAY
 """Changes that never pause must not keep a credit from the customer for ever."""

@@ -11,14 +11,14 @@ from typing import Literal
 
 from sqlalchemy import Connection, select
 
+from garant.events import Credit
+from garant.events.codec import decode_credit
+from garant.events.restatements import is_restatement
+from garant.money import format_amount
+from garant.time import Instant
 from services.billing.credits.quarantine import quarantine_credit
 from services.billing.tables import credit_reviews, ledger_entries, quarantine
 from shared.database import upsert_all
-from shared.events import Credit
-from shared.events.codec import decode_credit
-from shared.events.restatements import is_restatement
-from shared.money import format_amount
-from shared.time import Instant
 
 RESTATED = "the rules have changed"
 """How the reason for such a quarantine begins."""

@@ -9,17 +9,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import (
-    ColumnElement,
-    Connection,
-    Row,
-    Select,
-    delete,
-    func,
-    insert,
-    select,
-)
+from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select
 
+from garant.events import CreditApproved, CreditSettled
+from garant.events.billing import SettledBy
+from garant.events.codec import decode_billing_event
+from garant.time import Instant
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
 from services.billing.credits.restated import is_restated
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -36,11 +31,7 @@ from services.billing.tables import (
 )
 from shared.calendar import local_date
 from shared.database import insert_missing
-from shared.events import CreditApproved, CreditSettled
-from shared.events.billing import SettledBy
-from shared.events.codec import decode_billing_event
 from shared.terms.credit_periods import split_credit_id
-from shared.time import Instant
 
 _OFFSET = "offset/"
 _DOCUMENT_LENGTH = 200

@@ -9,6 +9,8 @@ from typing import Any
 from msgspec import json
 from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, func, or_, select
 
+from garant.choices import CreditStatus
+from garant.errors import NotFound
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.sums import (
@@ -20,8 +22,6 @@ from services.billing.credits.sums import (
 )
 from services.billing.customers.store import has_name
 from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
-from shared.choices import CreditStatus
-from shared.errors import NotFound
 from shared.terms.credit_periods import split_credit_id
 
 _entry, _earlier = ledger_entries.c, ledger_entries.alias().c

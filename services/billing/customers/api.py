@@ -11,6 +11,15 @@ from fastapi import APIRouter, Body, Depends, Path, Query, Request, Response
 from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row
 
+from garant.client.billing.customers import (
+    Customer,
+    CustomerNameResponse,
+    Party,
+    StoredCustomer,
+    VatRateResponse,
+)
+from garant.client.fields import Id
+from garant.errors import InvalidRequest, NotFound
 from services.billing.customers.parties import InvoicingRules, check_taxable, rates_for
 from services.billing.customers.seller.store import current_seller, has_seller
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
@@ -20,17 +29,8 @@ from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
 from services.billing.tables import BRANDS
 from shared.calendar import local_date
-from shared.contracts.billing.customers import (
-    Customer,
-    CustomerNameResponse,
-    Party,
-    StoredCustomer,
-    VatRateResponse,
-)
-from shared.contracts.billing.requests.customers import CustomerQuery, PutCustomer
-from shared.contracts.fields import Id
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import InvalidRequest, NotFound
+from shared.requests.billing.customers import CustomerQuery, PutCustomer
 from shared.web.api import AnyId, Text
 from shared.web.paging import PAGED, CutPage
 

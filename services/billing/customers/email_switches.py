@@ -6,9 +6,9 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Row, delete, select, update
 
+from garant.client.author import current_author
 from services.billing.tables import credit_queue, email_switches, statement_queue, subscriptions
 from shared.database import lock_name, upsert
-from shared.web.author import current_author
 
 EmailKind = Literal["statements", "credits"]
 

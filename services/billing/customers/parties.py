@@ -7,13 +7,10 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from garant.client.billing.customers import SWISS, Party
+from garant.client.billing.seller import Seller
+from garant.errors import InvalidRequest
 from services.billing.customers.vat import EU_VAT_AREA, NO_SWISS_VAT, VatRate
-from shared.contracts.billing.customers import (
-    SWISS,
-    Party,
-)
-from shared.contracts.billing.seller import Seller
-from shared.errors import InvalidRequest
 from shared.runtime.checkout import link_docs
 from shared.user_input.config import parse_model
 from shared.user_input.yaml_text import ConfigurationInvalid, read_file

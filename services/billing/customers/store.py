@@ -11,16 +11,16 @@ from typing import NamedTuple
 from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, bindparam, delete, select
 
+from garant.client.author import current_author
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.errors import NotFound
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, check_taxable, iso_country
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import MAX_IN_QUERY, customers
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from shared.database import Clock, insert_missing, upsert
 from shared.database.text_search import contains_text
-from shared.errors import NotFound
 from shared.user_input.countries import country_names, list_missing_parts
-from shared.web.author import current_author
 
 
 def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:

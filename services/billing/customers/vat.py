@@ -14,7 +14,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from shared.money import Amount, round_half_up
+from garant.money import Amount, round_half_up
 
 
 class VatRate(Struct, frozen=True):

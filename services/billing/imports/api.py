@@ -13,6 +13,18 @@ from fastapi import APIRouter, Query, Response
 from msgspec import to_builtins
 from sqlalchemy import Engine, select
 
+from garant.client.billing.imports import (
+    CheckedResponse,
+    ColumnMapping,
+    ImportedResponse,
+    ImportSettingsResponse,
+    PreviewResponse,
+    TermCountResponse,
+    WaitingResponse,
+    WaitingSummaryResponse,
+)
+from garant.client.billing.subscriptions import QuotaMismatchResponse
+from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
 from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
 from services.billing.imports.plan_rows import plan_import
@@ -30,26 +42,9 @@ from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.currencies import find_default_currencies
 from services.billing.tables import column_mappings
 from shared.calendar import local_date
-from shared.contracts.billing.imports import (
-    CheckedResponse,
-    ColumnMapping,
-    ImportedResponse,
-    ImportSettingsResponse,
-    PreviewResponse,
-    TermCountResponse,
-    WaitingResponse,
-    WaitingSummaryResponse,
-)
-from shared.contracts.billing.requests.imports import (
-    DecideWaiting,
-    ImportRows,
-    PutColumnMapping,
-    WaitingQuery,
-)
-from shared.contracts.billing.requests.subscriptions import PricedSubscription
-from shared.contracts.billing.subscriptions import QuotaMismatchResponse
 from shared.database import Clock, read_transaction, upsert, write_transaction
-from shared.events.codec import encode
+from shared.requests.billing.imports import DecideWaiting, ImportRows, PutColumnMapping, WaitingQuery
+from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QuotaMismatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage

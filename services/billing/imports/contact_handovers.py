@@ -15,14 +15,14 @@ from functools import partial
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
+from garant.choices import LANGUAGES
+from garant.client.support.contacts import IMPORT_CONTACTS
+from garant.time import SECOND
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
-from shared.choices import LANGUAGES
-from shared.contracts.support.client import Refusal, SupportClient
-from shared.contracts.support.contacts import IMPORT_CONTACTS
-from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction, write_transaction
-from shared.time import SECOND
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()
 

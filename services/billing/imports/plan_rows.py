@@ -12,6 +12,11 @@ from msgspec import Struct, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
+from garant.choices import V2_TERMS
+from garant.client.billing.customers import Customer
+from garant.errors import InvalidRequest
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, start_event_type
+from garant.money import format_amount, parse_amount
 from services.billing.customers.parties import iso_country
 from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
@@ -22,20 +27,10 @@ from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import customers, invoice_starts
 from shared.calendar import term_of
-from shared.choices import V2_TERMS
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.requests.imports import ImportRow
-from shared.contracts.billing.requests.subscriptions import PricedSubscription
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change, RowResult
-from shared.errors import InvalidRequest
-from shared.events import (
-    SubscriptionCancelled,
-    SubscriptionChanged,
-    SubscriptionEvent,
-    start_event_type,
-)
-from shared.money import format_amount, parse_amount
+from shared.requests.billing.imports import ImportRow
+from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QUOTA_WARNING
 from shared.terms.versions import TermsVersions
 from shared.user_input.countries import check_real_country, list_missing_parts

@@ -13,6 +13,7 @@ from typing import Literal
 from msgspec import Struct, structs
 from sqlalchemy import Connection, Engine, select
 
+from garant.money import format_amount
 from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import Parties, find_parties
@@ -31,10 +32,9 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
 from services.billing.tables import MAX_IN_QUERY, invoices, subscriptions
 from shared.calendar import local_date
-from shared.contracts.billing.requests.imports import ImportRow
 from shared.customer_import.report import InvoiceState, PlannedInvoice
 from shared.database import Clock, lock_names
-from shared.money import format_amount
+from shared.requests.billing.imports import ImportRow
 
 
 def preview_import(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 
 from shared.calendar import term_of
-from shared.contracts.billing.requests.subscriptions import PricedSubscription
+from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QuotaMismatch, find_quota_mismatch
 from shared.terms.versions import TermsVersions
 

@@ -11,8 +11,8 @@ from sqlalchemy import Connection
 from services.billing.customers.store import put_customers
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.tables import EVENT_OUTBOX, import_holds, invoice_starts, subscriptions
-from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import Clock, insert_all, lock_names
+from shared.requests.billing.imports import ImportRow
 
 
 def import_rows(

@@ -9,6 +9,20 @@ from fastapi import APIRouter, Query, Response
 from msgspec import structs
 from sqlalchemy import Engine, Row
 
+from garant.client.billing.credits import LedgerEntryResponse
+from garant.client.billing.invoices import (
+    CreditNoteResponse,
+    DraftResponse,
+    InvoiceResponse,
+    IssuedResponse,
+    PendingInvoiceResponse,
+    ResentResponse,
+    UndeliveredResponse,
+    VoidedResponse,
+    WaivedResponse,
+)
+from garant.errors import InvalidRequest
+from garant.money import parse_amount
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
 from services.billing.customers.parties import InvoicingRules
@@ -31,19 +45,8 @@ from services.billing.invoices.undelivered import list_undelivered, resend_docum
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
 from services.billing.summaries import read_summaries
 from shared.calendar import add_months, local_date
-from shared.contracts.billing.credits import LedgerEntryResponse
-from shared.contracts.billing.invoices import (
-    CreditNoteResponse,
-    DraftResponse,
-    InvoiceResponse,
-    IssuedResponse,
-    PendingInvoiceResponse,
-    ResentResponse,
-    UndeliveredResponse,
-    VoidedResponse,
-    WaivedResponse,
-)
-from shared.contracts.billing.requests.invoices import (
+from shared.database import Clock, read_transaction
+from shared.requests.billing.invoices import (
     CreditNoteQuery,
     DraftQuery,
     InvoiceQuery,
@@ -51,9 +54,6 @@ from shared.contracts.billing.requests.invoices import (
     VoidInvoice,
     WaiveRise,
 )
-from shared.database import Clock, read_transaction
-from shared.errors import InvalidRequest
-from shared.money import parse_amount
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 

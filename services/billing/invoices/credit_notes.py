@@ -14,6 +14,9 @@ import structlog
 from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row, insert, select
 
+from garant.errors import NotFound
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
@@ -44,9 +47,6 @@ from services.billing.subscriptions.store import read_subscription, read_subscri
 from services.billing.tables import credit_notes, values_of
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.errors import NotFound
-from shared.money import Amount
-from shared.time import Instant
 
 log = structlog.get_logger()
 

@@ -17,10 +17,10 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.money import Amount, has_minor_unit, round_half_up
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from services.billing.subscriptions.state import Term
-from shared.money import Amount, has_minor_unit, round_half_up
 from shared.terms.credit_periods import credit_day, period_dates
 
 LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "rounding"]

@@ -15,19 +15,19 @@ from collections.abc import Awaitable, Callable
 import structlog
 from sqlalchemy import Connection, Engine, insert, select, union, update
 
+from garant.client.support.notifications import ERASE_INVOICE_EMAILS, QUEUE_INVOICE_EMAIL
+from garant.errors import InvalidRequest
+from garant.time import Instant
 from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, money
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import read_document
 from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices
-from shared.contracts.support.client import Refusal, SupportClient
-from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.notifications import ERASE_INVOICE_EMAILS, QUEUE_INVOICE_EMAIL
-from shared.contracts.support.requests.invoice_email import InvoiceEmail
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
-from shared.errors import InvalidRequest
-from shared.time import Instant
+from shared.requests.support.invoice_email import InvoiceEmail
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()
 

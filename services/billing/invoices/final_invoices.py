@@ -12,6 +12,7 @@ from datetime import date, timedelta
 from msgspec import Struct
 from sqlalchemy import Connection, func, select
 
+from garant.events import SubscriptionCancelled, SubscriptionChanged
 from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.price_settlement import read_price_changes
@@ -19,7 +20,6 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
 from services.billing.tables import invoice_lines, invoices, subscription_events, voids
 from shared.calendar import local_date
-from shared.events import SubscriptionCancelled, SubscriptionChanged
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
 """The condition for final invoices."""

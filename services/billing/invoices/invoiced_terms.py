@@ -14,13 +14,13 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, bindparam, select
 
+from garant.client.billing.seller import Seller
+from garant.money import Amount
 from services.billing.customers.vat import VatRate, rate_on
 from services.billing.invoices.documents.document import decode_document
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, voids
-from shared.contracts.billing.seller import Seller
-from shared.money import Amount
 
 # Every draft runs this, and building a statement takes longer than running it.
 _FEES = (

@@ -14,6 +14,8 @@ import structlog
 from msgspec import structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
+from garant.errors import InvalidRequest
+from garant.time import MINUTE, Instant
 from services.billing.credits.balances import RESTORED, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
@@ -48,8 +50,6 @@ from services.billing.subscriptions.store import find_held_subscriptions, read_s
 from services.billing.tables import invoice_lines, invoices, values_of, voids
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.errors import InvalidRequest
-from shared.time import MINUTE, Instant
 
 log = structlog.get_logger()
 

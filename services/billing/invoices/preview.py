@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import structs
 from sqlalchemy import Connection
 
+from garant.money import Amount
 from services.billing.credits.balances import CreditBalance, compute_balances, is_deductible
 from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
@@ -17,7 +18,6 @@ from services.billing.invoices.invoiced_terms import read_charged_rates
 from services.billing.invoices.price_settlement import read_fee, read_price_changes
 from services.billing.invoices.store import Invoice
 from services.billing.subscriptions.state import Subscription, Term
-from shared.money import Amount
 
 
 def preview_invoice(

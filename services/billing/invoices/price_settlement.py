@@ -15,13 +15,13 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, bindparam, select
 
+from garant.money import Amount, round_half_up
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
-from shared.money import Amount, round_half_up
 
 CREDIT_NOTE = "credit note "
 """How the note of a ledger entry begins that a credit note made."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, Engine
 
+from garant.errors import Conflict, InvalidRequest
+from garant.money import Amount, format_amount
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
@@ -11,8 +13,6 @@ from services.billing.invoices.price_settlement import is_waiver, read_price_cha
 from services.billing.invoices.schedule import next_term
 from services.billing.subscriptions.store import read_subscription
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import Conflict, InvalidRequest
-from shared.money import Amount, format_amount
 
 
 def waive_price_rises(

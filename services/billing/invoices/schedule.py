@@ -19,6 +19,7 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, bindparam, func, or_, select, union
 
+from garant.time import HOUR, Instant
 from services.billing.credits.quiet_period import QuietPeriod, find_quiet_periods
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import find_parties
@@ -50,7 +51,6 @@ from services.billing.tables import (
     voids,
 )
 from shared.calendar import day_start, local_date, next_month
-from shared.time import HOUR, Instant
 
 MAX_TERMS_AT_ONCE = 2
 HELD = "it was restored from Kafka: say from when it is invoiced, with `garant subscription invoice-from`"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from msgspec import Struct, structs
 from sqlalchemy import Connection
 
+from garant.client.billing.seller import Seller
+from garant.time import Instant
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, check_taxable
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import Parties, find_parties
@@ -13,8 +15,6 @@ from services.billing.invoices.unsettled import list_unsettled
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
-from shared.contracts.billing.seller import Seller
-from shared.time import Instant
 
 
 class SellerPreview(Struct, frozen=True):

@@ -5,6 +5,9 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, Engine, select, update
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.money import Amount, format_amount
+from garant.time import Instant
 from services.billing.credits.balances import (
     OFFSET_NOTE,
     PRICE,
@@ -19,9 +22,6 @@ from services.billing.invoices.price_settlement import price_credit, read_price_
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.money import Amount, format_amount
-from shared.time import Instant
 
 
 def settle_credit(

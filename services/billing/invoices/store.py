@@ -9,6 +9,9 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Select, bindparam, or_, select
 
+from garant.errors import NotFound
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.customers.store import has_name
 from services.billing.invoices.documents.document import InvoiceDocument, decode_document, encode_document
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine
@@ -23,9 +26,6 @@ from services.billing.tables import (
     voids,
 )
 from shared.database import lock_name, next_number
-from shared.errors import NotFound
-from shared.money import Amount
-from shared.time import Instant
 
 
 class Invoice(InvoiceDraft, frozen=True, kw_only=True):

@@ -13,15 +13,15 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, literal, literal_column, select, union_all, update
 
+from garant.client.author import current_author
+from garant.client.support.notifications import LIST_INVOICE_EMAILS, InvoiceEmailDelivery
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.time import Instant
 from services.billing.customers.store import read_customer
 from services.billing.invoices.store import read_document
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
-from shared.contracts.support.client import Refusal, SupportAway, SupportClient
-from shared.contracts.support.notifications import LIST_INVOICE_EMAILS, InvoiceEmailDelivery
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.time import Instant
-from shared.web.author import current_author
+from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
+from garant.events import SubscriptionCancelled, SubscriptionChanged
 from services.billing.credits.balances import (
     LedgerEntry,
     UnsettledCredit,
@@ -28,7 +29,6 @@ from services.billing.subscriptions.store import (
     select_with_event,
 )
 from services.billing.tables import MAX_IN_QUERY, Among, invoices
-from shared.events import SubscriptionCancelled, SubscriptionChanged
 
 
 class Unsettled(Struct, frozen=True):

@@ -13,6 +13,9 @@ from typing import Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, insert, select, update
 
+from garant.client.author import current_author
+from garant.errors import Conflict
+from garant.money import Amount
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.import_holds import IS_WAITING, read_holds
@@ -21,9 +24,6 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription, read_subscriptions
 from services.billing.tables import MAX_IN_QUERY, Among, import_holds, invoice_starts, is_among, subscriptions
 from shared.database import Clock, lock_names, read_transaction, write_transaction
-from shared.errors import Conflict
-from shared.money import Amount
-from shared.web.author import current_author
 
 Decision = Literal["released", "invoiced-elsewhere"]
 

@@ -9,6 +9,8 @@ from datetime import date, timedelta
 import structlog
 from sqlalchemy import Connection, Engine, select
 
+from garant.events import SubscriptionCancelled
+from garant.money import format_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.sums import read_ledgers
 from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
@@ -19,8 +21,6 @@ from services.billing.subscriptions.store import read_subscription_pages, select
 from services.billing.tables import Among, credit_conditions, is_among, ledger_entries, subscription_events
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
-from shared.events import SubscriptionCancelled
-from shared.money import format_amount
 
 log = structlog.get_logger()
 

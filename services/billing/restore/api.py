@@ -5,19 +5,19 @@ from __future__ import annotations
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine
 
+from garant.client.billing.invoices import InvoiceHold, InvoiceResponse
+from garant.errors import InvalidRequest
+from garant.money import parse_amount
+from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.restore.hold import check_plausible, read_last_number, resume_invoicing
 from services.billing.restore.invoices import DUMPED_AT, is_restore_unconfirmed
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
 from services.billing.tables import counters
-from shared.contracts.billing.invoices import InvoiceHold, InvoiceResponse
-from shared.contracts.billing.requests.invoices import EnterLostInvoice, EnterLostVoid, ResumeInvoicing
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.outbox_restore import read_counter
-from shared.errors import InvalidRequest
-from shared.money import parse_amount
-from shared.time import Instant
+from shared.requests.billing.invoices import EnterLostInvoice, EnterLostVoid, ResumeInvoicing
 
 
 def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:

@@ -15,6 +15,10 @@ import structlog
 from sqlalchemy import Connection, Engine, insert, select
 from sqlalchemy.exc import IntegrityError
 
+from garant.events import BillingEvent, CreditSettled, SubscriptionEvent, SubscriptionStarted
+from garant.events.codec import Undecodable, decode_credit
+from garant.events.origin import Origin
+from garant.time import Instant
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.restored_events import book_restored_events
@@ -56,13 +60,9 @@ from shared.database.outbox_restore import (
     store_event,
     take_lost_events,
 )
-from shared.events import BillingEvent, CreditSettled, SubscriptionEvent, SubscriptionStarted
-from shared.events.codec import Undecodable, decode_credit
 from shared.kafka.blocking_reader import Record, read_topic
-from shared.kafka.cloudevents import Origin
 from shared.settings import KafkaSettings
 from shared.terms.follower import catch_up_with_terms
-from shared.time import Instant
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS, Topic
 
 log = structlog.get_logger()

@@ -6,6 +6,8 @@ from pathlib import Path
 
 from sqlalchemy import Connection, delete, func, select
 
+from garant.errors import Conflict, InvalidRequest
+from garant.time import DAY, Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.store import lock_invoices
@@ -15,8 +17,6 @@ from services.billing.tables import BILLING_DATABASE, counters, subscriptions, u
 from shared.calendar import local_date
 from shared.database import insert_missing, write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
-from shared.errors import Conflict, InvalidRequest
-from shared.time import DAY, Instant
 
 
 def hold_invoicing(home: Path, dumped_at: int) -> bool:

@@ -10,6 +10,11 @@ import re
 
 from sqlalchemy import Connection, delete, func, insert, select
 
+from garant.errors import InvalidRequest
+from garant.events import CreditSettled
+from garant.events.billing import SettledBy
+from garant.events.codec import decode_billing_event
+from garant.time import Instant
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
@@ -33,11 +38,6 @@ from services.billing.tables import (
 from shared.calendar import local_date
 from shared.database import insert_missing
 from shared.database.outbox_restore import advance_counter, read_counter
-from shared.errors import InvalidRequest
-from shared.events import CreditSettled
-from shared.events.billing import SettledBy
-from shared.events.codec import decode_billing_event
-from shared.time import Instant
 
 UNCONFIRMED = (
     "the database was restored, and customers may have invoices that it lacks: confirm the last number on "

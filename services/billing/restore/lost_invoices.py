@@ -14,6 +14,9 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
+from garant.errors import Conflict, InvalidRequest
+from garant.money import Amount, format_amount
+from garant.time import Instant
 from services.billing.credits.balances import RESTORED, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
@@ -29,9 +32,6 @@ from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import credit_notes, invoice_lines, invoices, voids
 from shared.calendar import day_start
 from shared.database import Clock, lock_name, wall_clock, write_transaction
-from shared.errors import Conflict, InvalidRequest
-from shared.money import Amount, format_amount
-from shared.time import Instant
 
 
 class LostInvoice(Struct, frozen=True):

@@ -13,6 +13,7 @@ from datetime import date
 from msgspec import structs
 from sqlalchemy import Connection
 
+from garant.money import Amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoicingRules, rates_for
@@ -23,7 +24,6 @@ from services.billing.invoices.invoiced_terms import read_charged_rates
 from services.billing.invoices.preview import deductible_credits, draft_for_parties
 from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.subscriptions.state import Subscription, Term
-from shared.money import Amount
 
 
 def sum_charges(lines: Iterable[InvoiceLine]) -> dict[str | None, int]:

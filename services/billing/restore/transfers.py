@@ -14,15 +14,15 @@ from typing import Any, NamedTuple
 
 from sqlalchemy import Connection, Engine, Row, select, update
 
+from garant.events import BillingEvent, CreditApproved, CreditSettled
+from garant.events.codec import decode_billing_event
+from garant.time import Instant
 from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import credit_events, credit_transfers
 from services.billing.transfers.jobs import next_reference
 from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.database import Clock, insert_missing, lock_name, read_transaction, write_transaction
-from shared.events import BillingEvent, CreditApproved, CreditSettled
-from shared.events.codec import decode_billing_event
-from shared.time import Instant
 
 
 class _Recorded(NamedTuple):

@@ -12,6 +12,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from sqlalchemy import Connection, bindparam, column, func, select, table, text
 
+from garant.time import HOUR, Instant
 from services.billing.tables import (
     MAX_IN_QUERY,
     Among,
@@ -34,7 +35,6 @@ from services.billing.tables import (
     voids,
     write_offs,
 )
-from shared.time import HOUR, Instant
 
 T = TypeVar("T")
 V = TypeVar("V")

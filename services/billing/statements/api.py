@@ -9,13 +9,13 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine
 
+from garant.client.billing.statements import GET_STATEMENT, ListedStatement
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.months import read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement, gather_statement
 from shared.calendar import local_date
-from shared.contracts.billing.statements import GET_STATEMENT, ListedStatement
 from shared.database import Clock, read_transaction
 from shared.locales.locale import Language
 from shared.web.api import AnyId

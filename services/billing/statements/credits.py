@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any
 
+from garant.client.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from shared.calendar import local_date, month_of
-from shared.contracts.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
 from shared.terms.credit_periods import is_for_month
 
 

@@ -7,6 +7,7 @@ from datetime import date
 from msgspec import Struct
 from sqlalchemy import Connection
 
+from garant.time import HOUR
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.awaited_months import is_ever_closed
 from services.billing.subscriptions.closed_months import find_booked_months, list_months
@@ -15,7 +16,6 @@ from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import day_start, month_of, next_month
 from shared.terms.versions import TermsVersions
-from shared.time import HOUR
 
 
 class AccountMonths(Struct, frozen=True):

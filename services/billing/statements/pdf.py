@@ -8,6 +8,9 @@ from typing import Any
 
 from msgspec import json, to_builtins
 
+from garant.client.status.monthly_list import ATTACHMENT
+from garant.errors import InvalidRequest
+from garant.time import MINUTE
 from services.billing.invoices.documents.document import address_of, seller_party
 from services.billing.invoices.documents.pdf import address_lines, postal_lines
 from services.billing.invoices.documents.printable import MISSING, printable, transliterate
@@ -15,10 +18,7 @@ from services.billing.invoices.documents.typesetting import TypesettingFailed, t
 from services.billing.statements.sections import Section, write_sections
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
-from shared.contracts.status.monthly_list import ATTACHMENT
-from shared.errors import InvalidRequest
 from shared.locales.locale import Language, Locale
-from shared.time import MINUTE
 
 MOST_ROWS = 400
 """Typst lays a document out in memory, and billing has little."""

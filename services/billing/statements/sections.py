@@ -7,10 +7,8 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from services.billing.statements.statement import Statement
-from services.billing.statements.wording import name_credit
-from shared.contracts.billing.statements import CreditPart, StatementCredit
-from shared.contracts.status.account_month import (
+from garant.client.billing.statements import CreditPart, StatementCredit
+from garant.client.status.account_month import (
     FirstResponse,
     Outage,
     Quota,
@@ -19,11 +17,13 @@ from shared.contracts.status.account_month import (
     TerminationRight,
     Uptime,
 )
+from garant.money import format_amount
+from services.billing.statements.statement import Statement
+from services.billing.statements.wording import name_credit
 from shared.figures.late_wording import late_locale, word_late_fact
 from shared.figures.month_wording import word_termination, word_ticket_changes
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
-from shared.money import format_amount
 from shared.terms.credit_periods import split_credit_id
 
 _LONGEST_SUBJECT = 120

@@ -8,12 +8,12 @@ from datetime import date
 
 from pydantic import ValidationError
 
-from shared.contracts.client import send_request
-from shared.contracts.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
-from shared.contracts.support.client import Refusal, SupportClient
-from shared.contracts.support.tickets import GET_TICKET_SUBJECTS
-from shared.errors import Unavailable
-from shared.security.tokens import TokenMissing
+from garant.client import send_request
+from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
+from garant.client.support.tickets import GET_TICKET_SUBJECTS
+from garant.client.tokens import TokenMissing
+from garant.errors import Unavailable
+from shared.web.support_client import Refusal, SupportClient
 
 _TIMEOUT_S = 10.0
 _TICKETS_AT_ONCE = 50

@@ -14,6 +14,13 @@ from msgspec import json
 from pydantic import Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
+from garant.client.billing import statements
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.client.status.account_month import AccountMonth
+from garant.client.status.monthly_list import MonthlyList
+from garant.client.support.profile import Brand
+from garant.errors import NotFound, Unavailable
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
@@ -25,17 +32,10 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.sources import Sources
 from services.billing.tables import BRANDS, quarantine
 from shared.calendar import local_date, month_of
-from shared.contracts.billing import statements
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
-from shared.contracts.status.account_month import AccountMonth
-from shared.contracts.status.monthly_list import MonthlyList
-from shared.contracts.support.client import SupportAway
-from shared.contracts.support.profile import Brand
 from shared.database import Clock, read_transaction
-from shared.errors import NotFound, Unavailable
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.credit_periods import is_for_month
+from shared.web.support_client import SupportAway
 
 
 class Statement(statements.Statement):

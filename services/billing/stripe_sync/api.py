@@ -8,6 +8,9 @@ from fastapi import APIRouter, Query
 from msgspec import to_builtins
 from sqlalchemy import Engine, delete, insert, select, update
 
+from garant.client.billing.stripe_sync import PendingSubscription, StripeProduct, StripeSync
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events.codec import encode
 from services.billing.imports.contact_handovers import list_contacts
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.stripe_sync.apply import plan_pending
@@ -25,11 +28,8 @@ from services.billing.subscriptions.plans import list_plans
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.tables import stripe_products, stripe_subscriptions, stripe_sync
 from shared.calendar import local_date
-from shared.contracts.billing.requests.stripe_sync import SetProductSla
-from shared.contracts.billing.stripe_sync import PendingSubscription, StripeProduct, StripeSync
 from shared.database import Clock, read_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events.codec import encode
+from shared.requests.billing.stripe_sync import SetProductSla
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 

@@ -12,6 +12,8 @@ from msgspec.structs import replace
 from pydantic import ValidationError
 from sqlalchemy import Connection, Row, select, update
 
+from garant.client.billing.customers import Customer
+from garant.time import SECOND
 from services.billing.imports.contact_handovers import list_contacts, queue_handover
 from services.billing.imports.plan_rows import ImportPlan, RowPlan, list_reasons
 from services.billing.imports.store import store_import
@@ -23,12 +25,10 @@ from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import BRANDS, MAX_IN_QUERY, customers, stripe_subscriptions, subscriptions
 from shared.calendar import local_date
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.requests.imports import ImportedContact, ImportRow
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change
 from shared.database import Clock, lock_names
-from shared.time import SECOND
+from shared.requests.billing.imports import ImportedContact, ImportRow
 
 
 def apply_next(connection: Connection, zone: str, clock: Clock, partitions: int = 1) -> bool:

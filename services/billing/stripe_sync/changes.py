@@ -13,20 +13,20 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.billing.stripe_sync import ProductSla
+from garant.client.fields import ID
+from garant.errors import OperatorError
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, start_event_type
+from garant.events.codec import decode_event, encode
+from garant.money import Amount, format_amount
+from garant.time import SECOND
 from services.billing.stripe_sync.coverage import Coverage, Unmapped, find_coverage
 from services.billing.stripe_sync.history import History, Phase, list_phases, phase_on
 from services.billing.subscriptions.plans import list_plans, match_plan
 from services.billing.subscriptions.state import Subscription, apply_event
 from shared.calendar import local_date
-from shared.contracts.billing.stripe_sync import ProductSla
-from shared.contracts.fields import ID
 from shared.customer_import.report import Change, RowResult
-from shared.errors import OperatorError
-from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, start_event_type
-from shared.events.codec import decode_event, encode
-from shared.money import Amount, format_amount
 from shared.terms.versions import TermsVersions
-from shared.time import SECOND
 
 _KEPT_AFTER_END = timedelta(60)
 """How long the problem of a subscription that has ended is still reported."""

@@ -10,15 +10,15 @@ from typing import Any, get_args
 
 from msgspec import Struct
 
+from garant.choices import TERM_MONTHS, Term
+from garant.client.billing.stripe_sync import ProductSla
+from garant.client.fields import ID
+from garant.events import Deployment
+from garant.events.subscriptions import MAX_PRICE
+from garant.money import Amount, round_half_up
 from services.billing.stripe_sync.history import Charge, Phase
 from services.billing.transfers.connectors.stripe.amounts import from_stripe
-from shared.choices import TERM_MONTHS, Term
-from shared.contracts.billing.stripe_sync import ProductSla
-from shared.contracts.fields import ID
 from shared.customer_import.findings import finding
-from shared.events import Deployment
-from shared.events.subscriptions import MAX_PRICE
-from shared.money import Amount, round_half_up
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.numbers import read_amount
 from shared.user_input.words import read_choice

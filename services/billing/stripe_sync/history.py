@@ -13,10 +13,10 @@ from typing import Literal
 
 from msgspec import Struct
 
+from garant.decoding import decoded_in_threads
+from garant.money import round_half_up
+from garant.time import LAST_YEAR, SECOND
 from shared.calendar import local_date, term_of
-from shared.decoding import decoded_in_threads
-from shared.money import round_half_up
-from shared.time import LAST_YEAR, SECOND
 
 Unpriced = Literal["usage", "interval", "tax", "discount", "unreadable"]
 """Why an item has no fixed net price."""

@@ -15,6 +15,7 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Engine, Row, select, update
 
+from garant.time import DAY, HOUR, MINUTE, SECOND
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.runtime.rounds import run_round
 from services.billing.stripe_sync.account import PAGE, Account, Get, connect
@@ -39,7 +40,6 @@ from shared.calendar import local_date
 from shared.database import Clock, insert_missing, read_transaction, upsert_all
 from shared.database.leader_election import leadership
 from shared.database.locks import SYNCING_STRIPE
-from shared.time import DAY, HOUR, MINUTE, SECOND
 
 log = structlog.get_logger()
 

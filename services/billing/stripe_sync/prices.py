@@ -10,12 +10,12 @@ from urllib.parse import quote
 
 from msgspec.structs import replace
 
+from garant.choices import TERM_MONTHS
+from garant.money import round_half_up
 from services.billing.stripe_sync.account import Account
 from services.billing.stripe_sync.history import Discount, Invoiced, Item
 from services.billing.transfers.connectors.stripe.client import Json
 from services.billing.transfers.connectors.stripe.invoices import has_stripe_tax
-from shared.choices import TERM_MONTHS
-from shared.money import round_half_up
 
 _COUPON_FIELDS = ("applies_to", "currency_options")
 _SAME_CHANGE_S = 300

@@ -11,12 +11,12 @@ from typing import Any
 from msgspec import json
 from sqlalchemy import Connection, Engine, Row, func, or_, select, update
 
+from garant.client.billing.stripe_sync import ProductSla, StripeSync
+from garant.time import SECOND
 from services.billing.stripe_sync.history import History, find_first_change, list_phases
 from services.billing.tables import stripe_products, stripe_subscriptions, stripe_sync
 from shared.calendar import local_date
-from shared.contracts.billing.stripe_sync import ProductSla, StripeSync
 from shared.database import lock_name, upsert_all, write_transaction
-from shared.time import SECOND
 
 _c = stripe_subscriptions.c
 IS_PENDING = _c.pending_since >= date.min

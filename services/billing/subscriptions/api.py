@@ -11,6 +11,20 @@ from fastapi.exceptions import RequestValidationError
 from msgspec import json
 from sqlalchemy import Engine, Row, func, select, union
 
+from garant.client.billing.subscriptions import (
+    DependentResponse,
+    MonthResponse,
+    PlanResponse,
+    PromiseResponse,
+    RegionResponse,
+    SubscriptionEventResponse,
+    SubscriptionResponse,
+    SubscriptionSummary,
+    TakenIdsResponse,
+    TargetDependentsResponse,
+)
+from garant.events import SubscriptionCancelled, SubscriptionEvent
+from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import describe_months, list_months
@@ -35,8 +49,9 @@ from services.billing.subscriptions.store import (
 from services.billing.summaries import read_summaries
 from services.billing.tables import customers, subscriptions
 from shared.calendar import local_date
-from shared.contracts.billing.requests.fields import Day, PlanName
-from shared.contracts.billing.requests.subscriptions import (
+from shared.database import Clock, read_transaction
+from shared.requests.billing.fields import Day, PlanName
+from shared.requests.billing.subscriptions import (
     CancelSubscription,
     ChangeSubscription,
     SetInvoiceFrom,
@@ -44,25 +59,7 @@ from shared.contracts.billing.requests.subscriptions import (
     SubscriptionEventQuery,
     SubscriptionQuery,
 )
-from shared.contracts.billing.subscriptions import (
-    DependentResponse,
-    MonthResponse,
-    PlanResponse,
-    PromiseResponse,
-    RegionResponse,
-    SubscriptionEventResponse,
-    SubscriptionResponse,
-    SubscriptionSummary,
-    TakenIdsResponse,
-    TargetDependentsResponse,
-)
-from shared.database import Clock, read_transaction
-from shared.events import SubscriptionCancelled, SubscriptionEvent
-from shared.events.codec import encode
-from shared.web.api import (
-    AnyId,
-    IdempotencyKey,
-)
+from shared.web.api import AnyId, IdempotencyKey
 from shared.web.paging import PAGED, CutPage
 
 Rows = Sequence[Row[Any]]

@@ -10,16 +10,16 @@ from typing import Any
 from msgspec import json, structs
 from sqlalchemy import Connection, Row, bindparam, or_, select
 
+from garant.events import MonthClosed
+from garant.events.codec import Undecodable, decode_emitted_event
+from garant.events.restatements import is_restatement
+from garant.events.sla import QuarterFigures
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import uptime_promise
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
 from shared.calendar import month_of, quarter_name
 from shared.database import upsert_all
-from shared.events import MonthClosed
-from shared.events.codec import Undecodable, decode_emitted_event
-from shared.events.restatements import is_restatement
-from shared.events.sla import QuarterFigures
 from shared.terms.rules import excluded_is_up, left_out_ms, measured_time
 
 

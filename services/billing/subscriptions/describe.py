@@ -7,16 +7,16 @@ from typing import Any
 
 from msgspec import structs
 
-from services.billing.subscriptions.plans import terms_on
-from services.billing.subscriptions.state import Subscription
-from shared.contracts.billing.subscriptions import (
+from garant.client.billing.subscriptions import (
     ComingChange,
     PromiseResponse,
     SubscriptionResponse,
     SubscriptionSummary,
 )
-from shared.money import format_amount
-from shared.terms.model import Terms
+from garant.money import format_amount
+from garant.terms import Terms
+from services.billing.subscriptions.plans import terms_on
+from services.billing.subscriptions.state import Subscription
 from shared.terms.versions import TermsVersions
 
 

@@ -12,11 +12,11 @@ from functools import partial
 
 from msgspec import UNSET
 
+from garant.errors import InvalidRequest
+from garant.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from garant.terms import UptimeTerms
 from services.billing.subscriptions.state import Subscription
 from shared.calendar import month_of
-from shared.errors import InvalidRequest
-from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
-from shared.terms.model import UptimeTerms
 from shared.terms.rules import terms_of_month, terms_of_quarter
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.user_input.words import spellings

@@ -14,15 +14,15 @@ from itertools import groupby, islice
 import structlog
 from sqlalchemy import Engine, select
 
+from garant.errors import InvalidRequest, NotFound
+from garant.events import SubscriptionEvent, SubscriptionStarted
+from garant.events.codec import Undecodable, decode_event
+from garant.events.origin import ORIGIN, Origin, parse_origin
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import EVENT_OUTBOX, MAX_IN_QUERY, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
-from shared.errors import InvalidRequest, NotFound
-from shared.events import SubscriptionEvent, SubscriptionStarted
-from shared.events.codec import Undecodable, decode_event
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN, Origin, parse_origin
 from shared.kafka.earlier_events import read_earlier_events
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS

@@ -7,11 +7,11 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Engine, Row, select
 
+from garant.events import QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
+from garant.events.codec import Undecodable, decode_emitted_event
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import quota_warnings, values_of
 from shared.database import Clock, insert_missing, write_transaction
-from shared.events import QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
-from shared.events.codec import Undecodable, decode_emitted_event
 
 
 def decode_warning(data: bytes) -> QuotaWarned | None:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, select
 
+from garant.client.billing.subscriptions import RegionResponse
+from garant.errors import InvalidRequest
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import BRANDS, subscriptions
-from shared.contracts.billing.subscriptions import RegionResponse
-from shared.errors import InvalidRequest
 from shared.profile.region import needs_own_terms
 
 

@@ -11,11 +11,11 @@ from datetime import date
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
+from garant.choices import TERM_MONTHS
+from garant.errors import InvalidRequest
+from garant.events import Deployment, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from garant.money import Amount
 from shared.calendar import term_start
-from shared.choices import TERM_MONTHS
-from shared.errors import InvalidRequest
-from shared.events import Deployment, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
-from shared.money import Amount
 from shared.terms.plans import change_plan, start_plans
 
 Term = tuple[date, date]

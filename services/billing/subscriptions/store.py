@@ -13,6 +13,9 @@ from typing import Any
 
 from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, select
 
+from garant.errors import Conflict, NotFound
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from garant.events.codec import decode_event
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
 from services.billing.subscriptions.state import Subscription, apply_event, fold_events
@@ -26,9 +29,6 @@ from services.billing.tables import (
     subscriptions,
 )
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import Conflict, NotFound
-from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
-from shared.events.codec import decode_event
 
 
 def record_event(

@@ -8,14 +8,11 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, Row
 
+from garant.client.billing.transfers import RetriedResponse, TransferResponse
 from services.billing.transfers.schedule import ASKED_FOR, retry_transfers
 from services.billing.transfers.store import list_transfers
-from shared.contracts.billing.requests.credits import (
-    RetryTransfers,
-    TransferQuery,
-)
-from shared.contracts.billing.transfers import RetriedResponse, TransferResponse
 from shared.database import Clock, read_transaction
+from shared.requests.billing.credits import RetryTransfers, TransferQuery
 from shared.web.paging import PAGED, CutPage
 
 

@@ -15,6 +15,10 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, func, insert, select, union_all, update
 
+from garant.client.billing.customers import SWISS
+from garant.errors import InvalidRequest
+from garant.money import Amount, format_amount
+from garant.time import Instant
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
@@ -51,14 +55,10 @@ from services.billing.transfers.schedule import (
 )
 from services.billing.transfers.store import NO_CONNECTOR
 from shared.calendar import day_start, local_date
-from shared.contracts.billing.customers import SWISS
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.database.queues import select_due
-from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES
-from shared.money import Amount, format_amount
 from shared.terms.credit_periods import credit_day
-from shared.time import Instant
 
 log = structlog.get_logger()
 

@@ -7,6 +7,9 @@ from typing import Any
 
 from sqlalchemy import Engine, Select, func, select
 
+from garant.errors import InvalidRequest
+from garant.money import Amount, format_amount
+from garant.time import MINUTE
 from services.billing.credits.balances import OFFSET_NOTE
 from services.billing.tables import ledger_entries, write_offs
 from services.billing.transfers.connectors.connector import (
@@ -19,9 +22,6 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from shared.database import read_transaction
-from shared.errors import InvalidRequest
-from shared.money import Amount, format_amount
-from shared.time import MINUTE
 
 _CLOCK_SKEW_MS = MINUTE
 """A payout may lead to a credit note for the rest within seconds, by another system's clock."""

@@ -11,6 +11,7 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Engine, Row, select, update
 
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.billing.tables import MAX_IN_QUERY, credit_transfers, subscription_events
 from services.billing.transfers.connectors.connector import (
     Connector,
@@ -22,7 +23,6 @@ from services.billing.transfers.connectors.connector import (
 )
 from shared.database import read_transaction, write_transaction
 from shared.database.queues import back_off
-from shared.time import DAY, HOUR, MINUTE, Instant
 
 CHECK_EVERY_MS = 15 * MINUTE
 """How long after a transfer the other system is asked whether its invoice was issued."""

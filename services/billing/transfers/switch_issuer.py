@@ -7,6 +7,7 @@ from datetime import date
 from msgspec import structs
 from sqlalchemy import Connection, Engine, insert
 
+from garant.errors import Conflict
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.invoices.schedule import list_uninvoiced_terms
@@ -17,7 +18,6 @@ from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import list_handed_over, list_transfers
 from shared.calendar import local_date
 from shared.database import Clock, insert_all, read_transaction, write_transaction
-from shared.errors import Conflict
 
 
 def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoiced_here: bool) -> None:

@@ -15,15 +15,15 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
 
+from garant.client import SUPPORT, RequestRefused
+from garant.client.support import staff
+from garant.client.support.backups import GET_BACKUPS
+from garant.time import DAY
 from services.console.access.browser_security import local_path
 from services.console.access.people import Person, Role
 from services.console.access.sessions import Session
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
-from shared.contracts.client import SUPPORT, RequestRefused
-from shared.contracts.support import staff
-from shared.contracts.support.backups import GET_BACKUPS
-from shared.time import DAY
 
 log = structlog.get_logger()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.choices import Role
+from garant.choices import Role
 
 __all__ = ["LOCAL_PEOPLE", "Person", "Role"]
 

@@ -18,10 +18,10 @@ from joserfc.errors import JoseError
 from joserfc.jwk import OctKey
 from msgspec import Struct, structs
 
+from garant.decoding import decoded_in_threads
+from garant.time import HOUR, MINUTE, SECOND
 from services.console.access.people import Person, Role
 from shared.clock import Clock
-from shared.decoding import decoded_in_threads
-from shared.time import HOUR, MINUTE, SECOND
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR
 _RENEW_AFTER_MS = MINUTE

@@ -11,15 +11,15 @@ import structlog
 from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
 
+from garant.client import SUPPORT, RequestRefused
+from garant.client.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
+from garant.client.tokens import TokenMissing
+from garant.time import DAY, MINUTE
 from services.console.access.browser_security import local_path
 from services.console.access.people import Person
 from services.console.access.sign_in_errors import GroupsMissing, NoRole, SignInFailed
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
-from shared.contracts.client import SUPPORT, RequestRefused
-from shared.contracts.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from shared.locales.locale import LANGUAGES
-from shared.security.tokens import TokenMissing
-from shared.time import DAY, MINUTE
 
 if TYPE_CHECKING:
     from services.console.access.openid_connect import IdentityProvider

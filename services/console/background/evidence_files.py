@@ -11,14 +11,14 @@ from time import monotonic
 import structlog
 from fastapi.responses import Response
 
+from garant.client import STATUS, RequestRefused, ServiceClient
+from garant.client.endpoint import Endpoint
+from garant.client.status.evidence import GET_EVIDENCE, SignedEvidence, wait_for_evidence
+from garant.client.tokens import TokenMissing
+from garant.time import Instant, format_instant
 from services.sla.audit.evidence.replay_file import MEDIA_TYPE, Evidence, fetch_evidence
-from shared.contracts.client import STATUS, RequestRefused, ServiceClient
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.status.evidence import GET_EVIDENCE, SignedEvidence, wait_for_evidence
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
-from shared.security.tokens import TokenMissing
 from shared.settings import KafkaSettings
-from shared.time import Instant, format_instant
 
 log = structlog.get_logger()
 

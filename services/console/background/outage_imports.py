@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from garant.client import ServiceClient
 from services.sla.audit.outage_import.plan import ImportPlan
 from services.sla.audit.outage_import.run import publish_import
-from shared.contracts.client import ServiceClient
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 
 _KEPT_MOST = 100

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from functools import partial
 
+from garant.events import TermsPublished
+from garant.events.codec import encode
 from services.sla.audit.terms_comparison import Comparison, compare_terms, overrule_terms
 from services.sla.runtime.journal import KafkaJournal
-from shared.events import TermsPublished
-from shared.events.codec import encode
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 

@@ -6,11 +6,11 @@ from collections.abc import Callable, Collection
 from functools import cache
 from typing import Any, TypeVar
 
+from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
+from garant.client.batch import GET_BATCH, BatchedResponse
+from garant.client.endpoint import Endpoint
+from garant.client.reading import read
 from services.console.pages.context import PageContext
-from shared.contracts.batch import GET_BATCH, BatchedResponse
-from shared.contracts.client import RequestRefused, ServiceClient, add_query, read_refusal
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.reading import read
 
 T = TypeVar("T")
 

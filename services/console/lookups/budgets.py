@@ -6,16 +6,16 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.endpoint import Endpoint
+from garant.client.status.budgets import Budget, BudgetCause
+from garant.money import format_amount
+from garant.time import MINUTE
 from services.console.pages.renderer import read_locale
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.status.budgets import Budget, BudgetCause
 from shared.figures.late_wording import late_locale
 from shared.figures.month_wording import name_period
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language
-from shared.money import format_amount
-from shared.time import MINUTE
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""

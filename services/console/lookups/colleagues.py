@@ -3,11 +3,11 @@ when that person uses the console."""
 
 from __future__ import annotations
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.support.contacts import GET_CONTACT
+from garant.client.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
+from garant.client.tokens import TokenMissing
 from services.console.access.people import LOCAL_PEOPLE, Person
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.support.contacts import GET_CONTACT
-from shared.contracts.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
-from shared.security.tokens import TokenMissing
 
 
 def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -> dict[str, str]:

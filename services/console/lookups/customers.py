@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from threading import Lock
 from typing import Any
 
-from shared.contracts.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
-from shared.security.tokens import TokenMissing
+from garant.client import RequestRefused, ServiceClient
+from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
+from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
+from garant.client.tokens import TokenMissing
 
 _NAMES_AT_ONCE = 100
 """Their accounts are in the address of the request, whose length is limited."""

@@ -8,11 +8,11 @@ from typing import Any
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
+from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
+from garant.client.status.budgets import LIST_BUDGET_CAUSES
+from garant.errors import OperatorError
+from garant.time import MINUTE, parse_instant
 from services.console.lookups.budgets import TIGHT
-from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
-from shared.contracts.status.budgets import LIST_BUDGET_CAUSES
-from shared.errors import OperatorError
-from shared.time import MINUTE, parse_instant
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 _TIMEOUT_S = 3.0

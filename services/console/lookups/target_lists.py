@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from shared.contracts.billing.overview import Dependents, Overview
-from shared.contracts.status.targets import MeasuringProblems
+from garant.client.billing.overview import Dependents, Overview
+from garant.client.status.targets import MeasuringProblems
 
 
 @dataclass(frozen=True)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from garant.time import MINUTE, SECOND
 from services.console.settings import ConsoleSettings
 from shared.clock import Clock
 from shared.terms.zone import ask_zone
-from shared.time import MINUTE, SECOND
 
 _ASK_AFTER_MS = 5 * SECOND
 """While no terms are known. The first ones fix the zone, and only a restore can undo that."""

@@ -15,15 +15,15 @@ from fastapi import Request
 from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.datastructures import FormData
 
+from garant.client import RequestRefused, ServiceAway
+from garant.terms import BUILT_IN
+from garant.time import MINUTE, parse_instant
 from services.console.access.sessions import cookie_arguments
 from services.console.pages.forms import Form
 from services.console.pages.renderer import render_page
 from shared.calendar import local_date
-from shared.contracts.client import RequestRefused, ServiceAway
 from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
 from shared.terms.credit_periods import is_quarter, period_dates, split_credit_id
-from shared.terms.model import BUILT_IN
-from shared.time import MINUTE, parse_instant
 
 log = structlog.get_logger()
 T = TypeVar("T")

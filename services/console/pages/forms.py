@@ -15,12 +15,13 @@ from decimal import Decimal
 from functools import partial
 from typing import TypeVar
 
+from garant.client import RequestRefused, ServiceAway
+from garant.client.fields import ID
+from garant.money import format_amount
+from garant.text import clean_text
+from garant.time import parse_instant
 from shared.calendar import zone
-from shared.contracts.client import RequestRefused, ServiceAway
-from shared.contracts.fields import ID
 from shared.locales.locale import Locale
-from shared.money import format_amount
-from shared.time import parse_instant
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import read_date, read_moment
@@ -34,7 +35,6 @@ from shared.user_input.numbers import (
     read_whole_number,
 )
 from shared.user_input.urls import WebAddress, read_url
-from shared.user_input.words import clean_text
 
 Choice = TypeVar("Choice", bound=str)
 Value = TypeVar("Value")

@@ -15,7 +15,7 @@ import msgspec
 import structlog
 from msgspec import Struct
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, follow_partitions, list_partitions

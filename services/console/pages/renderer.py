@@ -12,13 +12,13 @@ from typing import Any, Protocol
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 
+from garant.client.answer import Answer
+from garant.time import format_instant, parse_instant
 from services.console.pages.forms import Form
-from shared.contracts.answer import Answer
 from shared.figures.late_wording import late_locale, word_late_fact
 from shared.figures.month_wording import word_termination, word_ticket_changes, word_zero_credit
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
-from shared.time import format_instant, parse_instant
 
 _PACKAGE = "services.console"
 

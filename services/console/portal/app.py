@@ -17,6 +17,7 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from garant.client.status.evidence import GET_OWN_EVIDENCE
 from services.console.access.browser_security import add_security_headers, is_same_origin
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
@@ -28,7 +29,6 @@ from services.console.portal.settings import PortalSettings
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
-from shared.contracts.status.evidence import GET_OWN_EVIDENCE
 from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token

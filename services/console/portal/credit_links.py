@@ -11,8 +11,8 @@ from fastapi import APIRouter, Path, Request
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
+from garant.client import send_request
 from services.console.settings import ConsoleSettings
-from shared.contracts.client import send_request
 from shared.locales.locale import preferred_language
 
 log = structlog.get_logger()

@@ -11,6 +11,8 @@ from fastapi import Depends, Request
 from starlette.datastructures import FormData
 from starlette.exceptions import HTTPException
 
+from garant import client as api_client
+from garant.client import ServiceClient, quote_path
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.pages.context import PageContext, choose_language
 from services.console.pages.renderer import read_locale
@@ -18,8 +20,6 @@ from services.console.portal.sessions import Contact, Session, check_session
 from services.console.portal.settings import PortalSettings
 from services.console.portal.vendor import KnownVendor, Vendor
 from shared.clock import Clock
-from shared.contracts import client as api_client
-from shared.contracts.client import ServiceClient, quote_path
 from shared.security.tokens import PORTAL_TOKEN
 
 BILLING, SUPPORT, STATUS = (

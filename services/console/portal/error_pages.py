@@ -11,11 +11,11 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.responses import RedirectResponse, Response
 from starlette.exceptions import HTTPException
 
+from garant.client import RequestRefused
+from garant.client.tokens import TokenMissing
 from services.console.access.browser_security import add_security_headers
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.portal.customer_request import CustomerContext
-from shared.contracts.client import RequestRefused
-from shared.security.tokens import TokenMissing
 
 log = structlog.get_logger()
 

@@ -10,8 +10,8 @@ from hashlib import sha256
 
 from msgspec import Struct
 
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.support.portal import CHECK_SESSION
+from garant.client import RequestRefused, ServiceClient
+from garant.client.support.portal import CHECK_SESSION
 from shared.locales.locale import Language
 
 SECRET = re.compile(r"[A-Za-z0-9_-]{43}")

@@ -15,6 +15,9 @@ import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 
+from garant.client import RequestRefused
+from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
+from garant.time import DAY
 from services.console.access.browser_security import local_path
 from services.console.access.sessions import cookie_arguments
 from services.console.portal.customer_request import (
@@ -24,10 +27,7 @@ from services.console.portal.customer_request import (
     read_session,
 )
 from services.console.portal.sessions import Session
-from shared.contracts.client import RequestRefused
-from shared.contracts.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from shared.locales.locale import LANGUAGES
-from shared.time import DAY
 
 log = structlog.get_logger()
 

@@ -7,14 +7,14 @@ from contextlib import suppress
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.support.portal import GET_VENDOR
+from garant.client.tokens import TokenMissing
+from garant.terms import BUILT_IN
+from garant.time import SECOND
 from shared.clock import Clock
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.support.portal import GET_VENDOR
 from shared.locales.locale import format_for_country
 from shared.profile.brand_files import BrandFile, brand_files
-from shared.security.tokens import TokenMissing
-from shared.terms.model import BUILT_IN
-from shared.time import SECOND
 
 _ASK_AFTER_MS = 10 * SECOND
 _TIMEOUT_S = 3.0

@@ -8,10 +8,10 @@ from urllib.parse import urlencode
 from fastapi import Query
 from fastapi.responses import Response
 
+from garant.client.status.budgets import LIST_BUDGET_CAUSES, LIST_BUDGETS
 from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, fetch_budgets
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, LIST_BUDGETS
 
 SCREEN = Screen("budgets", position=7, shortcut="b")
 

@@ -9,14 +9,9 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
-from services.console.pages.pdf_response import pass_on_pdf
-from services.console.screens.credits.screen import read_reason
-from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.screen import Match, Screen
-from shared.calendar import local_date
-from shared.contracts.billing.credits import LedgerEntryResponse
-from shared.contracts.billing.imports import (
+from garant.client import RequestRefused, quote_path
+from garant.client.billing.credits import LedgerEntryResponse
+from garant.client.billing.imports import (
     GET_WAITING_SUMMARY,
     LIST_WAITING_INVOICES,
     MARK_INVOICED_ELSEWHERE,
@@ -24,7 +19,7 @@ from shared.contracts.billing.imports import (
     WaitingResponse,
     WaitingSummaryResponse,
 )
-from shared.contracts.billing.invoices import (
+from garant.client.billing.invoices import (
     GET_INVOICE,
     ISSUE_FINAL_INVOICE,
     ISSUE_INVOICES,
@@ -38,12 +33,17 @@ from shared.contracts.billing.invoices import (
     WAIVE_PRICE_RISES,
     DraftResponse,
 )
-from shared.contracts.billing.subscriptions import GET_SUBSCRIPTION
-from shared.contracts.billing.transfers import LIST_TRANSFERS
-from shared.contracts.client import RequestRefused, quote_path
-from shared.contracts.support.notifications import LIST_INVOICE_EMAILS
-from shared.money import format_amount, parse_amount
-from shared.time import parse_instant
+from garant.client.billing.subscriptions import GET_SUBSCRIPTION
+from garant.client.billing.transfers import LIST_TRANSFERS
+from garant.client.support.notifications import LIST_INVOICE_EMAILS
+from garant.money import format_amount, parse_amount
+from garant.time import parse_instant
+from services.console.access.people import Role
+from services.console.pages.pdf_response import pass_on_pdf
+from services.console.screens.credits.screen import read_reason
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match, Screen
+from shared.calendar import local_date
 
 SCREEN = Screen("invoices", position=4, shortcut="i")
 _DAY = timedelta(days=1)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from fastapi import HTTPException
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.support import staff
 from services.console.access.people import Role
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from shared.contracts.client import RequestRefused
-from shared.contracts.support import staff
 
 SCREEN = Screen("people", position=8, shortcut="u")
 

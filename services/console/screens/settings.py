@@ -7,14 +7,14 @@ from urllib.parse import urlsplit
 
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.status import webhooks
+from garant.client.support.profile import GET_BRAND, GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
 from services.console.access.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.alerts.kinds import ALERT_KINDS
-from shared.contracts.client import RequestRefused
-from shared.contracts.status import webhooks
-from shared.contracts.support.profile import GET_BRAND, GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
 from shared.locales.locale import LANGUAGES
 from shared.profile.colours import read_colour
 from shared.user_input.countries import country_names

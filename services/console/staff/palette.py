@@ -8,9 +8,9 @@ from itertools import islice
 import structlog
 from msgspec import Struct
 
+from garant.client import ServiceAway
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Match, Search, find_screens
-from shared.contracts.client import ServiceAway
 from shared.user_input.words import matches
 
 log = structlog.get_logger()

@@ -15,6 +15,11 @@ from fastapi import Depends, Request
 from starlette.concurrency import run_in_threadpool
 from starlette.datastructures import FormData, UploadFile
 
+from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
+from garant.client.author import CONTACT_PREFIX
+from garant.client.billing.subscriptions import GET_REGION, RegionResponse
+from garant.client.support.profile import Profile
+from garant.time import parse_instant
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.people import Person
 from services.console.access.sessions import Session, Sessions
@@ -28,12 +33,7 @@ from services.console.settings import ConsoleSettings
 from services.console.staff.menu import MenuEntry, read_menu
 from services.console.staff.task import call_if_offered
 from shared.clock import Clock
-from shared.contracts.billing.subscriptions import GET_REGION, RegionResponse
-from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
-from shared.contracts.support.profile import Profile
 from shared.profile.reader import KnownProfile
-from shared.time import parse_instant
-from shared.web.author import CONTACT_PREFIX
 
 log = structlog.get_logger()
 

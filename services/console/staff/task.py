@@ -6,9 +6,9 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.endpoint import Endpoint
 from services.console.lookups.batch import IF_OFFERED
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.endpoint import Endpoint
 
 _T = TypeVar("_T")
 

@@ -9,8 +9,8 @@ from typing import Literal, NamedTuple
 
 from msgspec import Struct
 
-from shared.events import CheckOutcome
-from shared.time import Instant
+from garant.events import CheckOutcome
+from garant.time import Instant
 
 Outcome = Literal["up", "down", "unknown"]
 

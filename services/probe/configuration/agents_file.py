@@ -12,10 +12,10 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
+from garant.events import MAX_CHECKS, MAX_LOCATIONS
 from services.probe.checks.addresses import Allowance
 from services.probe.checks.request_headers import Headers, RequestHeader, hide_header_values
 from services.probe.configuration.prometheus import PrometheusLocation, Query
-from shared.events import MAX_CHECKS, MAX_LOCATIONS
 from shared.targets.address import read_host
 from shared.targets.check_options import (
     MAX_CERTIFICATE_DAYS,

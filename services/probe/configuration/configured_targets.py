@@ -12,9 +12,9 @@ import structlog
 from aiokafka import TopicPartition
 from msgspec.structs import replace
 
+from garant.events import Check, CheckOptions, TargetConfigured
+from garant.events.codec import Undecodable, decode_target, encode
 from services.probe.configuration.agents_file import Configuration, Http, Target
-from shared.events import Check, CheckOptions, TargetConfigured
-from shared.events.codec import Undecodable, decode_target, encode
 from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions

@@ -16,7 +16,7 @@ import httpcore
 import msgspec
 from msgspec import Struct
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 MAX_POINTS = 11_000
 """Prometheus refuses a range query with more steps than this."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from garant.events import State
+from garant.time import HOUR, SECOND
 from services.probe.checks.check_result import Outcome
 from services.probe.configuration.agents_file import Target
 from services.probe.configuration.prometheus import PrometheusLocation
@@ -13,8 +15,6 @@ from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times, narrow_query, query_of_check
 from services.probe.prometheus.readings import group_series, read_series, select_series
 from services.probe.prometheus.scrape_votes import ScrapeVotes
-from shared.events import State
-from shared.time import HOUR, SECOND
 
 _TIMEOUT_S = 120.0
 """Prometheus's own limit for a query, by default."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from garant.time import DAY
 from services.probe.checks.check_result import CheckResult
 from services.probe.prometheus.client import Series
 from services.probe.prometheus.queries import PART, CheckQuery
-from shared.time import DAY
 
 _MAX_ERROR = 200
 """The most that an event can carry."""

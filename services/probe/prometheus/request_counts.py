@@ -7,10 +7,10 @@ from collections.abc import Container, Iterable, Mapping
 
 from msgspec import Struct
 
+from garant.events import RequestsCounted
+from garant.time import Instant
 from services.probe.configuration.prometheus import RequestQueries
 from services.probe.prometheus.client import PrometheusServer, run_query
-from shared.events import RequestsCounted
-from shared.time import Instant
 
 _MAX_COUNT = 2**53
 _MAX_EXTRAPOLATION = 2

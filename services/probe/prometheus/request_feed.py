@@ -13,17 +13,17 @@ from pathlib import Path
 
 import structlog
 
+from garant.choices import COUNTS_WARNING
+from garant.errors import OperatorError
+from garant.events import RequestsCounted
+from garant.events.count_batches import batch_counts, is_backfill
+from garant.time import SECOND, format_instant, parse_instant
 from services.probe.configuration.agents_file import Configuration
 from services.probe.configuration.prometheus import PrometheusLocation, RequestQueries
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.request_counts import Counts, fetch_sums, read_counts
-from shared.choices import COUNTS_WARNING
 from shared.clock import Clock, wall_clock
-from shared.errors import OperatorError
-from shared.events import RequestsCounted
-from shared.events.count_batches import batch_counts, is_backfill
 from shared.security.private_files import write_atomically
-from shared.time import SECOND, format_instant, parse_instant
 
 log = structlog.get_logger()
 

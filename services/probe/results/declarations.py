@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from garant.events import Check, TargetDeclared
+from garant.time import Instant
 from services.probe.configuration.agents_file import Configuration, Target
-from shared.events import Check, TargetDeclared
-from shared.time import Instant
 
 
 def declaration(configuration: Configuration, target: Target, at_ms: int) -> TargetDeclared:

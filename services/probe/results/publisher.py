@@ -12,10 +12,10 @@ from typing import Any, TypeAlias
 import structlog
 from faststream.kafka import KafkaBroker
 
+from garant.errors import OperatorError
+from garant.events import Event, ProbeResults, RequestsCounted, TargetDeclared
+from garant.events.codec import encode, encode_state, state_decoder
 from services.probe.checks.check_result import SlotResults
-from shared.errors import OperatorError
-from shared.events import Event, ProbeResults, RequestsCounted, TargetDeclared
-from shared.events.codec import encode, encode_state, state_decoder
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import (
     OutgoingRecord,

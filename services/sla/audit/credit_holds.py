@@ -7,11 +7,11 @@ import time
 
 from msgspec.structs import replace
 
+from garant.client import ServiceClient
+from garant.client.billing.credits import PREVIEW_LIMITS
+from garant.errors import OperatorError
+from garant.money import format_amount, parse_amount
 from services.sla.audit.credit_preview import CreditPreview
-from shared.contracts.billing.credits import PREVIEW_LIMITS
-from shared.contracts.client import ServiceClient
-from shared.errors import OperatorError
-from shared.money import format_amount, parse_amount
 
 _WAIT_S = 30.0
 

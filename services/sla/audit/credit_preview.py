@@ -12,6 +12,7 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events import CreditCause, CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
 from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
@@ -25,7 +26,6 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.promises.uptime import next_close
 from shared import calendar
-from shared.events import CreditCause, CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import is_credit_promised, is_quarter, period_dates

@@ -6,9 +6,9 @@ from datetime import datetime
 from decimal import Decimal
 from fractions import Fraction
 
+from garant.time import SECOND
 from shared.calendar import zone
 from shared.locales.locale import format_offset
-from shared.time import SECOND
 
 
 def format_local_time(ms: int, zone_name: str) -> str:

@@ -14,12 +14,12 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant import events
+from garant.events import Source
+from garant.events.codec import Undecodable, decode_event
 from services.sla.audit.missing_entries import MissingEntry, RecordId, compare_inputs, decode_journal_record
 from services.sla.runtime.journal_entries import NewEntry, encode_record, read_entry
 from services.sla.runtime.journal_routing import INPUT_TOPICS
-from shared import events
-from shared.events import Source
-from shared.events.codec import Undecodable, decode_event
 from shared.kafka.blocking_reader import partition_offsets, read_partition, read_ranges
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.ordered_producer import append_records

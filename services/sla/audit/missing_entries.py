@@ -7,13 +7,14 @@ from hashlib import blake2b
 
 from msgspec import Struct
 
+from garant.events import JournalEntry
+from garant.events.codec import Undecodable, compact, decode_entry, type_of
+from garant.events.origin import ORIGIN, Origin, parse_origin, remember_origin
 from services.sla.projections.engine.sla_projection import journal_corrupted
 from services.sla.runtime.journal_entries import CLOCK_ADVANCED, find_problem
 from services.sla.runtime.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
-from shared.events import JournalEntry
-from shared.events.codec import Undecodable, compact, decode_entry, type_of
 from shared.kafka.blocking_reader import NotUtf8, Record
-from shared.kafka.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
+from shared.kafka.cloudevents import origin_scope
 from shared.topics import JOURNAL, Topic
 
 ReadPartition = Callable[[Topic, int], Iterable[Record]]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from datetime import date
 
+from garant.errors import OperatorError
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.failed_requests import apply_counts, counts_between
 from services.sla.projections.measures.timeline import TimelineSpan, TimelineState, spans_between
 from shared.calendar import day_start
-from shared.errors import OperatorError
 from shared.settings import KafkaSettings
 
 

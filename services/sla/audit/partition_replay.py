@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from garant.client.status.late_facts import LateFact
+from garant.events import EmittedEvent
+from garant.events.codec import decode_entry_with_event
 from services.sla.audit.worker_processes import CORES, run_tasks
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.contracts.status.late_facts import LateFact
-from shared.events import EmittedEvent
-from shared.events.codec import decode_entry_with_event
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.checkpoints.check import CheckedCheckpoints

@@ -10,13 +10,13 @@ from itertools import chain
 from aiokafka.errors import KafkaError as AsyncKafkaError
 from kafka.errors import KafkaError
 
+from garant.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
+from garant.events.codec import Undecodable, decode_event, encode, encode_entry
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.journal import KafkaJournal
 from services.sla.runtime.journal_routing import JournalRoutes, account_of, read_routes
 from services.sla.runtime.sla_snapshots import restore_history
-from shared.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
-from shared.events.codec import Undecodable, decode_event, encode, encode_entry
 from shared.kafka.blocking_reader import (
     BrokerUnreachable,
     OffsetLookup,

@@ -8,6 +8,9 @@ from copy import copy
 from msgspec import to_builtins
 from msgspec.structs import replace
 
+from garant.events import Credit
+from garant.money import Amount
+from garant.time import parse_instant
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.measures import credit_keys
 from services.sla.projections.measures.availability import SubscriptionView
@@ -15,10 +18,7 @@ from services.sla.projections.measures.credit_keys import CreditKey
 from services.sla.projections.measures.sorted_dict import set_by_key
 from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
 from shared.calendar import day_start
-from shared.events import Credit
-from shared.money import Amount
 from shared.terms.credit_periods import credit_day, is_quarter, period_dates
-from shared.time import parse_instant
 
 _ALWAYS_REVISED = GrantedCredit(0, Amount(-1))
 """No credit has this total, so the projection emits even one of 0."""

@@ -12,14 +12,8 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.partition_replay import replay_batches, useful_processes
-from services.sla.audit.worker_processes import run_tasks
-from services.sla.figures.period_figures import month_of_credit, rights_to_terminate
-from services.sla.figures.responses import promised_due_at, resolution_of
-from services.sla.projections.engine.history import History
-from shared.calendar import local_date
-from shared.errors import OperatorError
-from shared.events import (
+from garant.errors import OperatorError
+from garant.events import (
     CreditGranted,
     EmittedEvent,
     ResponseLate,
@@ -27,8 +21,14 @@ from shared.events import (
     ResponseMissed,
     TermsPublished,
 )
+from garant.terms import Terms
+from services.sla.audit.partition_replay import replay_batches, useful_processes
+from services.sla.audit.worker_processes import run_tasks
+from services.sla.figures.period_figures import month_of_credit, rights_to_terminate
+from services.sla.figures.responses import promised_due_at, resolution_of
+from services.sla.projections.engine.history import History
+from shared.calendar import local_date
 from shared.terms.credit_periods import is_credit_promised
-from shared.terms.model import Terms
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client

@@ -12,7 +12,7 @@ from multiprocessing import forkserver, resource_tracker
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar, cast
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime import logs
 
 T = TypeVar("T")

@@ -15,15 +15,15 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events.codec import Undecodable, decode_credit, encode_state, state_decoder
+from garant.events.origin import ORIGIN
+from garant.time import DAY
 from services.sla.checkpoints.credit_revisions import target_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.promises.deadlines import TicketHistory
-from shared.events.codec import Undecodable, decode_credit, encode_state, state_decoder
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN
-from shared.time import DAY
 
 COMMON, SUBSCRIPTION, TIMELINE, TICKETS = "common", "subscription/", "timeline/", "tickets/"
 """How the names of a state's values begin."""

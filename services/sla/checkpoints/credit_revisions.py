@@ -7,12 +7,8 @@ from difflib import get_close_matches
 
 from msgspec import Struct
 
-from services.sla.late_facts.facts import Facts
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.runtime.journal import KafkaJournal
-from shared.errors import OperatorError
-from shared.events import (
+from garant.errors import OperatorError
+from garant.events import (
     Credit,
     CreditGranted,
     DowntimeCorrected,
@@ -22,18 +18,22 @@ from shared.events import (
     RequestsCounted,
     TargetStateChanged,
 )
-from shared.events.codec import (
+from garant.events.codec import (
     Undecodable,
     decode_credit,
     decode_entry,
     decode_entry_with_event,
     decode_event,
 )
-from shared.events.restatements import is_restatement
+from garant.events.origin import ORIGIN
+from garant.events.restatements import is_restatement
+from garant.time import Instant
+from services.sla.late_facts.facts import Facts
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.runtime.journal import KafkaJournal
 from shared.kafka.blocking_reader import OffsetLookup, Record, read_topic
-from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
-from shared.time import Instant
 from shared.topics import CREDITS
 
 _MAX_SUGGESTIONS = 10

@@ -17,6 +17,18 @@ from itertools import groupby
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.events import DecodedEntry, JournalPosition
+from garant.events.codec import (
+    Undecodable,
+    decode_entry,
+    decode_entry_with_event,
+    decode_event,
+    encode,
+    state_decoder,
+)
+from garant.events.origin import ORIGIN
+from garant.time import Instant
 from services.sla.checkpoints.contents import (
     COMMON,
     SUBSCRIPTION,
@@ -47,20 +59,8 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.runtime.fetching.range_reader import open_range_reader
-from shared import events
-from shared.events import DecodedEntry, JournalPosition
-from shared.events.codec import (
-    Undecodable,
-    decode_entry,
-    decode_entry_with_event,
-    decode_event,
-    encode,
-    state_decoder,
-)
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
-from shared.time import Instant
 from shared.topics import CREDITS, JOURNAL
 
 _history = state_decoder(History)

@@ -5,11 +5,11 @@ from __future__ import annotations
 import zlib
 from contextlib import suppress
 
+from garant.events.codec import state_decoder
 from services.sla.checkpoints.segments import SegmentReader
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, decoding
 from services.sla.late_facts.facts import Facts
 from services.sla.runtime.fetching.range_reader import open_range_reader
-from shared.events.codec import state_decoder
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 

@@ -20,12 +20,12 @@ from kafka import KafkaProducer
 from kafka.errors import KafkaError
 from msgspec import Struct
 
+from garant.decoding import decoded_in_threads
 from services.sla.checkpoints.contents import CreditOffsets, Shards, unpack_credit_offsets
 from services.sla.projections.engine.history import STATE_VERSION
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.runtime.fetching.range_reader import RangeReader
 from services.sla.runtime.state_store import PIECE_BYTES, SOURCE, Piece
-from shared.decoding import decoded_in_threads
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.security import blocking_arguments

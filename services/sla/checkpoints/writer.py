@@ -16,6 +16,8 @@ from hashlib import sha256
 import msgspec
 import structlog
 
+from garant.events import CreditGranted
+from garant.events.codec import encode_state, state_decoder
 from services.sla.checkpoints import store as stores
 from services.sla.checkpoints.commit import commit_round
 from services.sla.checkpoints.contents import (
@@ -47,8 +49,6 @@ from services.sla.late_facts.facts import Facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.fetching.range_reader import open_range_reader
-from shared.events import CreditGranted
-from shared.events.codec import encode_state, state_decoder
 from shared.kafka.blocking_reader import Record
 from shared.kafka.permissions import PermissionMissing
 from shared.settings import KafkaSettings

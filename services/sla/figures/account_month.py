@@ -7,6 +7,20 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from garant.client.status.account_month import (
+    AccountMonth,
+    CorrectedTime,
+    FirstResponse,
+    Outage,
+    Quota,
+    SubscriptionMonth,
+    Uptime,
+    Work,
+)
+from garant.client.status.late_facts import for_customer
+from garant.errors import NotFound
+from garant.events import QuarterFigures, State
+from garant.terms import UptimeTerms
 from services.sla.figures.consequences import termination_right, zero_credits
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
@@ -31,20 +45,6 @@ from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.quota import count_work
 from services.sla.projections.promises.uptime import closes_at, figures_between
 from shared import calendar
-from shared.contracts.status.account_month import (
-    AccountMonth,
-    CorrectedTime,
-    FirstResponse,
-    Outage,
-    Quota,
-    SubscriptionMonth,
-    Uptime,
-    Work,
-)
-from shared.contracts.status.late_facts import for_customer
-from shared.errors import NotFound
-from shared.events import QuarterFigures, State
-from shared.terms.model import UptimeTerms
 from shared.terms.rules import excluded_is_up, measured_time
 
 _STATED: dict[TimelineState, State] = {

@@ -11,6 +11,10 @@ from datetime import date
 from functools import cached_property
 from typing import Any
 
+from garant import events
+from garant.errors import Unavailable
+from garant.terms import PerDay
+from garant.time import MINUTE
 from services.sla.figures.budget_causes import group_by_cause
 from services.sla.figures.budget_prices import Payer, payer_under
 from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
@@ -21,10 +25,7 @@ from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.measures.timeline import NEVER, TimelineState
 from services.sla.projections.promises.late_credits import growing_since
-from shared import calendar, events
-from shared.errors import Unavailable
-from shared.terms.model import PerDay
-from shared.time import MINUTE
+from shared import calendar
 
 _SLICE_S = 0.01
 _WHILE_UNMEASURED_MS = 10 * MINUTE

@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
+from garant.client.status.budgets import BudgetCause, Stake
 from services.sla.figures.budgets import BudgetGroup
-from shared.contracts.status.budgets import BudgetCause, Stake
 
 _MAX_NAMED = 5
 

@@ -11,6 +11,7 @@ from fractions import Fraction
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.money import Amount, round_half_up
 from services.sla.figures.consequences import has_credit_limits, period_credit
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import CreditAmount
@@ -20,7 +21,6 @@ from services.sla.projections.promises.caps import apply_caps
 from services.sla.projections.promises.late_credits import growing_since, late_credits
 from services.sla.projections.promises.uptime import next_close
 from shared import calendar
-from shared.money import Amount, round_half_up
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 

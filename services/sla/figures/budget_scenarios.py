@@ -8,6 +8,8 @@ from decimal import Decimal
 
 from msgspec import Struct
 
+from garant.terms import Exact, PerDay, Tiers, UptimeTerms
+from garant.time import HOUR, MINUTE
 from services.sla.figures.consequences import period_key
 from services.sla.projections.engine.findings import count_outages
 from services.sla.projections.measures.availability import DOWN_STATES, Span, SubscriptionView
@@ -22,9 +24,7 @@ from services.sla.projections.promises.outages import (
     terms_of_outage,
 )
 from services.sla.projections.promises.uptime import Shortfall, shortfall_credit
-from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
 from shared.terms.rules import allowed_downtime, excluded_is_up, measured_time
-from shared.time import HOUR, MINUTE
 
 _MAX_ESTIMATES = 8
 

@@ -12,6 +12,11 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.answer import pydantic_model
+from garant.client.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
+from garant.errors import NotFound
+from garant.events import DowntimeCorrected
+from garant.time import Instant
 from services.sla.figures.budget_prices import (
     Payer,
     UnitCredits,
@@ -52,12 +57,7 @@ from services.sla.projections.measures.timeline import (
 from services.sla.projections.promises.outages import counted_downtime, outage_credit, terms_of_outage
 from services.sla.projections.promises.uptime import figures_between
 from shared import calendar
-from shared.contracts.answer import pydantic_model
-from shared.contracts.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
-from shared.errors import NotFound
-from shared.events import DowntimeCorrected
 from shared.terms.rules import pays_even_if_met
-from shared.time import Instant
 
 # A page has up to a thousand budgets, so these skip the lookup of their models.
 _Budget: type[Budget] = pydantic_model(Budget)

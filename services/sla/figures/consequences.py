@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from datetime import date, timedelta
 
+from garant.client.status.account_month import Consequences, TerminationRight, ZeroCredit
+from garant.terms import PerDay
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
@@ -22,8 +24,6 @@ from services.sla.projections.promises.outages import outage_credit
 from services.sla.projections.promises.termination import right_to_terminate
 from services.sla.projections.promises.uptime import shortfall_credit
 from shared import calendar
-from shared.contracts.status.account_month import Consequences, TerminationRight, ZeroCredit
-from shared.terms.model import PerDay
 from shared.terms.versions import TermsVersions
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 
+from garant.client.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
@@ -19,7 +20,6 @@ from services.sla.projections.measures.periods import month_name
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.rules_version import RULES_VERSION
 from shared.calendar import quarter_name, tzdata_version
-from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
 from shared.terms.credit_periods import is_credit_promised, is_for_month
 
 

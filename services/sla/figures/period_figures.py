@@ -6,14 +6,14 @@ from datetime import date
 
 from msgspec.structs import asdict
 
+from garant.events import Credit
+from garant.time import parse_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.calendar import add_months, local_date, month_of, quarter_name
-from shared.events import Credit
 from shared.terms.credit_periods import is_quarter, period_dates
-from shared.time import parse_instant
 
 
 def period_figures(view: SubscriptionView, period: str) -> MonthFigures:

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
+from garant.events import DowntimeCorrected
+from garant.time import DAY, MINUTE, Instant
 from services.sla.projections.measures.timeline import (
     NEVER,
     Timeline,
     add_correction,
     observation_reaches_back_to,
 )
-from shared.events import DowntimeCorrected
-from shared.time import DAY, MINUTE, Instant
 
 REPORT_OVERDUE_MS = 90 * MINUTE
 """A target that is probed is reported when its state changes, and once an hour."""

@@ -15,16 +15,16 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.late_facts import LateFact
+from garant.errors import Unavailable
+from garant.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
+from garant.events.codec import decode_entry_with_event
+from garant.time import Instant
 from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.contracts.status.late_facts import LateFact
-from shared.errors import Unavailable
-from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
-from shared.events.codec import decode_entry_with_event
 from shared.kafka.blocking_reader import Record
-from shared.time import Instant
 
 log = structlog.get_logger()
 

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from datetime import date
 from typing import NamedTuple
 
+from garant.client.status.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
+from garant.errors import InvalidRequest, NotFound
 from services.sla.figures.report_store import ReportStore, StoredAccount, month_number
 from services.sla.figures.report_tally import Tally, figures_of, sum_tallies
 from services.sla.projections.measures.periods import month_name
 from shared.calendar import add_months
-from shared.contracts.status.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
-from shared.errors import InvalidRequest, NotFound
 
 _REFRESH_S = 0.02
 """How long a request may spend on what has just changed."""

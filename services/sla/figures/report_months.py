@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from datetime import date
 from fractions import Fraction
 
+from garant.money import round_half_up
 from services.sla.figures.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
@@ -20,7 +21,6 @@ from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.promises.quota import count_work
 from shared import calendar
-from shared.money import round_half_up
 from shared.terms.credit_periods import is_credit_promised
 from shared.terms.rules import excluded_is_up, measured_time
 from shared.terms.versions import TermsVersions

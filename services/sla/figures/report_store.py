@@ -12,14 +12,14 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from garant.errors import Unavailable
+from garant.events import DecodedEntry, EmittedEvent, TermsPublished
+from garant.terms import BUILT_IN
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_months import Months, tally_account
 from services.sla.figures.report_tally import Tally
 from services.sla.projections.engine.history import History
 from shared import calendar
-from shared.errors import Unavailable
-from shared.events import DecodedEntry, EmittedEvent, TermsPublished
-from shared.terms.model import BUILT_IN
 
 _decoder = msgspec.json.Decoder(Months)
 

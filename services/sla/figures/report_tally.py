@@ -9,10 +9,10 @@ from typing import Any, get_args
 
 from msgspec import Struct
 
+from garant.client.status.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
+from garant.events import Severity
+from garant.money import format_amount, round_half_up
 from services.sla.projections.promises.uptime import format_percent
-from shared.contracts.status.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
-from shared.events import Severity
-from shared.money import format_amount, round_half_up
 
 _SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 COUNTED_OUTCOMES = ("met", "late", "missed", "waiting")

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from garant.client.status.account_month import Resolution, ResponseOutcome
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import TicketHistory
-from shared.contracts.status.account_month import Resolution, ResponseOutcome
 from shared.terms.versions import TermsVersions
 
 

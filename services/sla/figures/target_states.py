@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from garant.events import State
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.timeline import TimelineState, spans_between
-from shared.events import State
 
 _STATES: dict[TimelineState, State] = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
 

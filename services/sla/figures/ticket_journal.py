@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from garant.client.status.account_month import SeverityChange, TicketChanges
+from garant.client.support.help_desks import NO_SLA
+from garant.events import FirstResponseSent, SeverityChanged, TicketOpened, TicketWithdrawn
+from garant.time import MINUTE
 from services.sla.figures.replica import JournalReplica
 from services.sla.late_facts.facts import Fact
 from services.sla.late_facts.tickets import rebuild_ticket
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.measures.timeline import NEVER
-from shared.contracts.status.account_month import SeverityChange, TicketChanges
-from shared.contracts.support.help_desks import NO_SLA
-from shared.events import FirstResponseSent, SeverityChanged, TicketOpened, TicketWithdrawn
-from shared.time import MINUTE
 
 _MOVE_MS = 5 * MINUTE
 """The events of one move reach the journal partitions of both accounts within this time."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from garant import events
 from services.sla.late_facts.facts import Fact
 from services.sla.late_facts.outcomes import ticket_outcome
 from services.sla.late_facts.rebuild import Withheld
 from services.sla.late_facts.tickets import rebuild_ticket
 from services.sla.projections.promises.deadlines import ResponseTerms
-from shared import events
 
 TicketChange = (
     events.SeverityChanged

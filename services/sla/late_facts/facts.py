@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant import events
+from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
+from garant.events.origin import ORIGIN
 from services.sla.projections.measures.timeline import NEVER
-from shared import events
-from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
-from shared.kafka.cloudevents import AUTHOR, ORIGIN
+from shared.kafka.cloudevents import AUTHOR
 from shared.topics import PROBE_RESULTS
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client

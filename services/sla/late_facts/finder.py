@@ -11,6 +11,10 @@ from typing import cast
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.client.status.late_facts import LateFact
+from garant.money import Amount
+from garant.time import DAY, Instant
 from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.outcomes import Fields, Outcome, find_changes, month_outcomes, quota_fields
 from services.sla.late_facts.rebuild import rebuild_subscription
@@ -22,10 +26,7 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
-from shared import calendar, events
-from shared.contracts.status.late_facts import LateFact
-from shared.money import Amount
-from shared.time import DAY, Instant
+from shared import calendar
 
 _MOST_NAMED = 5
 """Targets, authors and reasons of one late fact: an import has a reason for each outage."""

@@ -13,6 +13,9 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import asdict
 
+from garant.client.status.late_facts import FieldChange, FieldValue
+from garant.events import CreditGranted, EmittedEvent
+from garant.time import parse_instant
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
@@ -33,11 +36,8 @@ from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.promises.quota import update_quota
 from services.sla.projections.promises.uptime import closes_at
 from shared import calendar
-from shared.contracts.status.late_facts import FieldChange, FieldValue
-from shared.events import CreditGranted, EmittedEvent
 from shared.terms.credit_periods import is_quarter, period_dates
 from shared.terms.versions import TermsVersions
-from shared.time import parse_instant
 
 _NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
 _NO_RESULTS = {

@@ -14,6 +14,9 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.money import Amount
+from garant.time import Instant
 from services.sla.late_facts.facts import Fact
 from services.sla.projections.measures import timeline
 from services.sla.projections.measures.failed_requests import add_count, check_count
@@ -23,12 +26,9 @@ from services.sla.projections.measures.subscriptions import (
     start_subscription,
 )
 from services.sla.projections.measures.timeline import Timeline
-from shared import events
 from shared.calendar import local_date
-from shared.money import Amount
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
-from shared.time import Instant
 
 T = TypeVar("T")
 Withheld = Container[int]

@@ -19,13 +19,13 @@ from typing import NamedTuple
 
 from msgspec import UNSET
 
+from garant import events
+from garant.client.status.late_facts import LateKind
+from garant.time import DAY, HOUR, MINUTE, SECOND
 from services.sla.late_facts.facts import Fact
 from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
 from services.sla.projections.promises.deadlines import is_higher
-from shared import events
 from shared.calendar import day_start
-from shared.contracts.status.late_facts import LateKind
-from shared.time import DAY, HOUR, MINUTE, SECOND
 
 GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND

@@ -5,16 +5,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from garant import events
+from garant.time import Instant
 from services.sla.late_facts.rule import Candidate
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.credit_amounts import clip
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
 from services.sla.projections.measures.timeline import NEVER
-from shared import events
 from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
-from shared.time import Instant
 
 Times = dict[str, list[tuple[int, int]]]
 """By target, ascending spans (ms)."""

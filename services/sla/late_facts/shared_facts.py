@@ -7,16 +7,16 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.time import HOUR
 from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.rebuild import rebuild_terms, rebuild_timeline
 from services.sla.late_facts.rule import Candidate, find_candidates
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import Timeline, TimelineState, add_correction, spans_between
-from shared import events
 from shared.calendar import local_date
 from shared.terms.versions import TermsVersions
-from shared.time import HOUR
 
 _CACHED = 128
 

@@ -9,6 +9,9 @@ from typing import Any, NamedTuple, cast
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.money import Amount
+from garant.time import DAY
 from services.sla.late_facts.facts import Fact
 from services.sla.late_facts.outcomes import Outcome, ticket_outcome
 from services.sla.late_facts.rebuild import Withheld, rebuild_subscription
@@ -29,9 +32,6 @@ from services.sla.projections.promises.deadlines import (
     is_higher,
 )
 from services.sla.projections.promises.quota import count_work
-from shared import events
-from shared.money import Amount
-from shared.time import DAY
 
 
 class ReplayedTicket(NamedTuple):

@@ -24,9 +24,9 @@ from aiokafka.errors import InconsistentGroupProtocolError
 from faststream.kafka import KafkaBroker
 from kafka import KafkaAdminClient
 
+from garant.errors import OperatorError
 from services.sla.projections import rules_version
 from services.sla.runtime import metrics
-from shared.errors import OperatorError
 from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
 

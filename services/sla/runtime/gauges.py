@@ -9,6 +9,7 @@ from typing import Any
 
 from aiokafka import TopicPartition
 
+from garant.time import DAY
 from services.sla.projections.states.quorum import QuorumPolicy
 from services.sla.projections.states.uptime_projection import TargetState
 from services.sla.runtime import metrics
@@ -17,7 +18,6 @@ from services.sla.runtime.sla_worker import SlaWorker
 from services.sla.runtime.uptime_worker import UptimeWorker
 from shared.runtime.metrics import end_offsets
 from shared.settings import KafkaSettings
-from shared.time import DAY
 
 _TARGETS_EVERY_S = 10.0
 """The targets are counted no more often than this: it walks all of them."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Protocol
 
+from garant.errors import OperatorError
 from services.sla.runtime.journal_entries import RULES
-from shared.errors import OperatorError
 from shared.kafka.blocking_reader import Record, partition_offsets, read_partition
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL

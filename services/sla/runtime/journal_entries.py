@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.events import ClockAdvanced, Source
+from garant.events.codec import encode, encode_entry, type_of
+from garant.events.origin import ORIGIN, Origin, origin_of
 from services.sla.projections import rules_version
 from services.sla.runtime import tracing
-from shared.events import ClockAdvanced, Source
-from shared.events.codec import encode, encode_entry, type_of
-from shared.kafka.cloudevents import ORIGIN, Origin, author_of, event_headers, origin_of
+from shared.kafka.cloudevents import author_of, event_headers
 from shared.kafka.ordered_producer import OutgoingRecord
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.kafka.topic_reader import KafkaRecord

@@ -12,9 +12,9 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from garant.events import SubscriptionStarted
+from garant.events.codec import decode_entry_with_event
 from services.sla.runtime.journal_entries import RULES
-from shared.events import SubscriptionStarted
-from shared.events.codec import decode_entry_with_event
 from shared.kafka.blocking_reader import Record, read_partition, read_topic
 from shared.kafka.ordered_producer import partition_of
 from shared.settings import KafkaSettings

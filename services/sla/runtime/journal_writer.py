@@ -18,6 +18,8 @@ from aiokafka import TopicPartition as Partition
 from aiokafka.errors import KafkaError
 from faststream.kafka import KafkaBroker, TopicPartition
 
+from garant.events import ClockAdvanced
+from garant.events.origin import remember_origin
 from services.sla.runtime import metrics, tracing
 from services.sla.runtime.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record, read_entry
 from services.sla.runtime.journal_routing import (
@@ -29,8 +31,7 @@ from services.sla.runtime.journal_routing import (
 )
 from services.sla.runtime.partition_ownership import MembershipLost, stop_process
 from services.sla.runtime.record_merge import Offsets, RecordMerge
-from shared.events import ClockAdvanced
-from shared.kafka.cloudevents import origin_scope, remember_origin
+from shared.kafka.cloudevents import origin_scope
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error

@@ -6,16 +6,10 @@ from typing import get_args
 
 from prometheus_client import REGISTRY, Counter, Gauge, Histogram
 
+from garant.events import EmittedEvent, MonthClosed, State
 from services.sla.projections.rules_version import RULES_VERSION
-from shared.events import EmittedEvent, MonthClosed, State
 from shared.runtime.metrics import register_process_metrics
-from shared.topics import (
-    PROBE_RESULTS,
-    SUBSCRIPTION_EVENTS,
-    TERMS_EVENTS,
-    TICKET_EVENTS,
-    UPTIME_CHANGES,
-)
+from shared.topics import PROBE_RESULTS, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 
 register_process_metrics(REGISTRY, "sla", rules=str(RULES_VERSION))
 

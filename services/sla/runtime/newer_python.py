@@ -16,18 +16,18 @@ from zlib import crc32
 
 from msgspec.structs import asdict, replace
 
+from garant import events
+from garant.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition
+from garant.events.codec import Undecodable, decode_emitted_event, decode_entry_with_event
+from garant.events.restatements import FIRST_RESTATED_INDEX, encode_without_digest
+from garant.money import Amount
+from garant.time import DAY, format_instant, parse_instant
+from garant.unicode14 import escape_unprintable
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.journal import Journal
 from services.sla.runtime.journal_entries import RULES
-from shared import events
-from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition
-from shared.events.codec import Undecodable, decode_emitted_event, decode_entry_with_event
-from shared.events.restatements import FIRST_RESTATED_INDEX, encode_without_digest
 from shared.kafka.blocking_reader import Record
-from shared.money import Amount
-from shared.time import DAY, format_instant, parse_instant
-from shared.unicode14 import escape_unprintable
 
 _EARLIER_RULES = (None, "2", "3", "4", "5", "6")
 _END_OF_DAY = re.compile(rb'"(\d{4}-\d\d-\d\d)T24:00:00(?:\.000|\.00Z)?Z"')

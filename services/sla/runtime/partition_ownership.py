@@ -19,6 +19,7 @@ import structlog
 from aiokafka import ConsumerRebalanceListener, TopicPartition
 from faststream.kafka import KafkaBroker
 
+from garant.errors import OperatorError
 from services.sla.runtime import metrics
 from services.sla.runtime.consumer_group import (
     Membership,
@@ -29,7 +30,6 @@ from services.sla.runtime.consumer_group import (
 )
 from services.sla.runtime.fetching.record_runs import RecordRun
 from services.sla.runtime.state_store import StateStore
-from shared.errors import OperatorError
 from shared.kafka.permissions import explain_error
 from shared.kafka.subscribe import commit_offsets, subscribe_batches
 from shared.kafka.topic_reader import Batch, KafkaRecord, check_next_offsets, next_offsets_of

@@ -6,10 +6,10 @@ import asyncio
 
 from msgspec import Struct
 
+from garant.events.codec import state_decoder
 from services.sla.projections.engine.history import STATE_VERSION, History
 from services.sla.projections.measures.subscriptions import share_strings
 from services.sla.runtime.state_store import StateStore
-from shared.events.codec import state_decoder
 from shared.settings import KafkaSettings
 from shared.topics import SLA_STATE
 

@@ -19,6 +19,9 @@ from aiokafka import TopicPartition
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
+from garant.events import EmittedEvent
+from garant.events.codec import encode, encode_state
+from garant.events.origin import Origin, origin_of, remember_origin
 from services.sla.projections import rules_version
 from services.sla.projections.engine.history import STATE_VERSION, History
 from services.sla.projections.engine.sla_projection import SlaProjection
@@ -30,10 +33,8 @@ from services.sla.runtime.newer_python import acceptance_may_differ, find_restat
 from services.sla.runtime.partition_ownership import PartitionOwnership
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.runtime.state_store import StateStore
-from shared.events import EmittedEvent
-from shared.events.codec import encode, encode_state
 from shared.kafka.blocking_reader import read_topic, to_record
-from shared.kafka.cloudevents import Origin, origin_of, origin_scope, remember_origin, source_of
+from shared.kafka.cloudevents import origin_scope, source_of
 from shared.kafka.ordered_producer import OutgoingRecord, append_by_key
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint

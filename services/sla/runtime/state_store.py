@@ -20,7 +20,7 @@ import structlog
 from aiokafka import TopicPartition
 from msgspec import Struct
 
-from shared.decoding import decoded_in_threads
+from garant.decoding import decoded_in_threads
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.publish import send_record
 from shared.kafka.topic_reader import RecordsMissing, TopicReader, follow_partitions

@@ -10,8 +10,9 @@ from typing import Any
 
 from msgspec import Struct
 
-from shared.events import ProbeEvent, ProbeResults, TargetDeclared
-from shared.kafka.cloudevents import Origin, event_headers
+from garant.events import ProbeEvent, ProbeResults, TargetDeclared
+from garant.events.origin import Origin
+from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import OutgoingRecord
 from shared.kafka.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, TOPIC_OF, Topic, key_of

@@ -7,11 +7,11 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from faststream.kafka import KafkaBroker
 
+from garant.events import ProbeEvent
+from garant.events.codec import encode
+from garant.events.origin import Origin
 from services.sla.projections.states.uptime_projection import UptimeEvent
 from services.sla.runtime import metrics, tracing
-from shared.events import ProbeEvent
-from shared.events.codec import encode
-from shared.kafka.cloudevents import Origin
 from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint

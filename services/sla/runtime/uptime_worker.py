@@ -17,6 +17,7 @@ import structlog
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
+from garant.events import ProbeEvent, ProbeResults, TargetStateChanged
 from services.sla.projections.states.probe_records import apply_probe_records
 from services.sla.projections.states.state_codec import STATE_VERSION, decode_states, encode_states
 from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
@@ -25,7 +26,6 @@ from services.sla.runtime.fetching.record_runs import MAX_BYTES, RecordRun, RunR
 from services.sla.runtime.partition_ownership import MembershipLost, PartitionOwnership
 from services.sla.runtime.state_store import StateStore
 from services.sla.runtime.uptime_publisher import UptimePublisher
-from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.ordered_producer import partition_of
 from shared.kafka.topic_reader import KafkaRecord

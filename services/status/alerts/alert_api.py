@@ -9,11 +9,11 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Query
 from sqlalchemy import Engine
 
+from garant.client.status.alerts import LISTED_ON_REQUEST, SentAlert
+from garant.client.support.staff_alerts import StaffAlert, TrialAlert
+from garant.errors import NotFound
 from services.status.alerts.alert_store import list_alerts, queue_alert
-from shared.contracts.status.alerts import LISTED_ON_REQUEST, SentAlert
-from shared.contracts.support.staff_alerts import StaffAlert, TrialAlert
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import NotFound
 from shared.web.api import AnyId
 
 

@@ -14,17 +14,17 @@ from typing import Any
 import structlog
 from sqlalchemy import Engine, Row, select, update
 
+from garant.client.status.alerts import EmailState
+from garant.client.support.notifications import QUEUE_STAFF_ALERT
+from garant.time import SECOND
 from services.status import metrics
 from services.status.alerts.alert_store import oldest_waiting
 from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
-from shared.contracts.status.alerts import EmailState
-from shared.contracts.support.client import Refusal, SupportAway, SupportClient
-from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.notifications import QUEUE_STAFF_ALERT
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import rest_until_work
-from shared.time import SECOND
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
 

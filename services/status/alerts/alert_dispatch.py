@@ -14,6 +14,8 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError
 
+from garant.client.support.staff_alerts import StaffAlert
+from garant.errors import Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.status.alerts.alert_store import queue_alert
@@ -36,9 +38,7 @@ from services.status.alerts.termination_alerts import TerminationWatch
 from services.status.alerts.ticket_alerts import find_ticket_alerts
 from services.status.alerts.ticket_events import UrgentTicket
 from services.status.history.projection import PageProjection
-from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import Unavailable
 
 log = structlog.get_logger()
 

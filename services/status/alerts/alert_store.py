@@ -7,13 +7,13 @@ from collections.abc import Collection
 
 from sqlalchemy import Connection, delete, func, select
 
+from garant.client.status.alerts import AlertCall, SentAlert
+from garant.client.support.staff_alerts import StaffAlert
+from garant.time import DAY
 from services.status.subscribers.webhooks import ALERT_PREFIX, queue_alert_calls
 from services.status.tables import alerts, webhook_calls
 from shared.alerts.wording import describe_alert
-from shared.contracts.status.alerts import AlertCall, SentAlert
-from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import insert_missing
-from shared.time import DAY
 
 KEPT_MS = 30 * DAY
 

@@ -12,6 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from heapq import nsmallest
 
+from garant.client.support.staff_alerts import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
+from garant.time import DAY, MINUTE
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_prices import Payer
 from services.sla.figures.budgets import BudgetGroup, TimeBudget
@@ -26,8 +28,6 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
-from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
-from shared.time import DAY, MINUTE
 
 THRESHOLDS = (90, 50)
 _COUNTED_AFTER_MS = MINUTE

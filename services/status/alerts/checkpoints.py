@@ -12,10 +12,10 @@ import msgspec
 from msgspec import Struct
 from sqlalchemy import Connection, delete, select
 
+from garant.client.support.staff_alerts import AlertSubject
+from garant.time import DAY
 from services.status.tables import alert_checkpoints
-from shared.contracts.support.staff_alerts import AlertSubject
 from shared.database import insert_missing, upsert_all
-from shared.time import DAY
 
 STALE_MS = DAY
 """Nobody is alerted of what was over so long ago."""

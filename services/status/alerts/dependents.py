@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from garant.client.support.staff_alerts import Dependents
+from garant.errors import Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import is_active
 from shared.calendar import local_date
-from shared.contracts.support.staff_alerts import Dependents
-from shared.errors import Unavailable
 
 _AT_ONCE = 2_000
 

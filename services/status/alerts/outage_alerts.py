@@ -10,6 +10,9 @@ from functools import partial
 
 from msgspec import Struct
 
+from garant.client.support.staff_alerts import MAX_LISTED, AlertedOutage, OutagesNearCredit
+from garant.terms import PerDay
+from garant.time import MINUTE
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_prices import Payer
 from services.sla.figures.budgets import BudgetGroup, TimeBudget
@@ -17,9 +20,6 @@ from services.sla.projections.measures.credit_amounts import total_ms
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.recent_outages import TargetOutages
-from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedOutage, OutagesNearCredit
-from shared.terms.model import PerDay
-from shared.time import MINUTE
 
 NEAR_PERCENT = 75
 

@@ -3,8 +3,8 @@ whatever has joined it."""
 
 from __future__ import annotations
 
+from garant.time import MINUTE
 from services.status.alerts.checkpoints import Checkpoints, Finding, RecentAlerts, checkpoint_of
-from shared.time import MINUTE
 
 BURST, _BURST_WITHIN_MS, _AFTER_BURST_MS = 5, 30 * MINUTE, 5 * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
 
+from garant.client.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAccount
+from garant.client.support.staff_alerts import MAX_LISTED, EmailsQuarantined
+from garant.time import HOUR
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of
-from shared.contracts.support.client import SupportAway, SupportClient
-from shared.contracts.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAccount
-from shared.contracts.support.staff_alerts import MAX_LISTED, EmailsQuarantined
-from shared.time import HOUR
+from shared.web.support_client import SupportAway, SupportClient
 
 _ASK_EVERY_S = 30.0
 

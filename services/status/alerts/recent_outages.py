@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
+from garant.events import Evidence
+from garant.time import HOUR, MINUTE
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.status.alerts.checkpoints import (
@@ -21,9 +23,7 @@ from services.status.alerts.checkpoints import (
 from services.status.history.projection import ProjectionState
 from services.status.targets.target_name import name_of_target
 from shared.calendar import local_date
-from shared.events import Evidence
 from shared.terms.versions import TermsVersions
-from shared.time import HOUR, MINUTE
 
 _CLOCK_ERROR_MS = 5 * MINUTE
 """A state that is dated further ahead waits: its checkpoint would hide all outages until then."""

@@ -12,9 +12,7 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from services.status.alerts.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
-from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
-from shared.contracts.support.staff_alerts import (
+from garant.client.support.staff_alerts import (
     MAX_LISTED,
     SETTLED_MINUTES,
     AlertedTarget,
@@ -22,7 +20,9 @@ from shared.contracts.support.staff_alerts import (
     FailedCheck,
     TargetsChanged,
 )
-from shared.time import HOUR, MINUTE
+from garant.time import HOUR, MINUTE
+from services.status.alerts.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
+from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
 _FLAPPING_OUTAGES, _FLAPPING_WITHIN_MS = 3, HOUR
 AFTER_MAINTENANCE_MS = 5 * MINUTE

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from garant.client.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
+from garant.events import EmittedEvent, MonthClosed
 from services.sla.figures.consequences import recent_months, termination_right
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached
-from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
-from shared.events import EmittedEvent, MonthClosed
 
 
 class TerminationWatch:

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+from garant.client.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at
 from services.status.alerts.checkpoints import (
@@ -17,7 +18,6 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.alerts.ticket_events import UrgentTicket
-from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
 
 
 def find_ticket_alerts(

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.events import SeverityChanged, TicketClosed, TicketOpened, TicketWithdrawn
+from garant.events.codec import decode_entry_with_event
+from garant.time import HOUR
 from services.status.alerts.checkpoints import STALE_MS
-from shared.events import SeverityChanged, TicketClosed, TicketOpened, TicketWithdrawn
-from shared.events.codec import decode_entry_with_event
-from shared.time import HOUR
 
 BACKLOG_MS = 6 * HOUR
 """A ticket that is recorded so long after its time comes from an import, or from a mailbox's backlog."""

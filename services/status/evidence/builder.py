@@ -10,12 +10,12 @@ from time import monotonic
 
 import structlog
 
+from garant.errors import Conflict, Unavailable
 from services.sla.audit.evidence.replay_file import Evidence, EvidenceDiffers, NoHistory, make_evidence
 from services.sla.audit.worker_processes import ProcessKilled, run_tasks
 from services.sla.checkpoints.memory import spare_bytes
 from services.sla.figures.replica import JournalReplica
 from services.sla.runtime.journal import KafkaJournal
-from shared.errors import Conflict, Unavailable
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 

@@ -7,13 +7,13 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Body, Query
 from sqlalchemy import Engine
 
+from garant.client.status.evidence import SignedEvidence, SigningKey, StaffEvidence
+from garant.errors import Conflict, InvalidRequest, OperatorError, Unavailable
+from garant.events.codec import encode
 from services.sla.audit.evidence.replay_file import Evidence
 from services.status.evidence.builder import EvidenceBuilder
 from services.status.evidence.signer import Signer, list_public_keys
-from shared.contracts.status.evidence import SignedEvidence, SigningKey, StaffEvidence
 from shared.database import read_transaction
-from shared.errors import Conflict, InvalidRequest, OperatorError, Unavailable
-from shared.events.codec import encode
 from shared.security.signatures import read_public_keys
 from shared.web.api import AnyId
 

@@ -11,10 +11,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from sqlalchemy import Connection, Engine, select, update
 
+from garant.errors import Conflict, OperatorError
 from services.status.site.model import PublicKey
 from services.status.tables import signing_keys
 from shared.database import Clock, insert_missing, lock_name, write_transaction
-from shared.errors import Conflict, OperatorError
 from shared.security import signatures
 
 _SETTING = "GARANT_STATUS_SIGNING_KEY_FILE"

@@ -7,6 +7,8 @@ from typing import Annotated
 
 from fastapi import APIRouter, Path, Query
 
+from garant.client.status.account_month import AccountMonth, Consequences, TicketChanges
+from garant.client.status.late_facts import LateFact
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.consequences import read_consequences
 from services.sla.figures.monthly_list import list_month
@@ -14,8 +16,6 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.figures.ticket_journal import TicketJournal
 from services.status.evidence.signer import Signer
 from shared.clock import Clock
-from shared.contracts.status.account_month import AccountMonth, Consequences, TicketChanges
-from shared.contracts.status.late_facts import LateFact
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]

@@ -13,14 +13,14 @@ from typing import Annotated
 import structlog
 from fastapi import APIRouter, Query
 
+from garant.client.status.budgets import Budget, BudgetCause, CurrentUptime
+from garant.errors import Unavailable
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_causes import group_by_cause, sum_up
 from services.sla.figures.budgets import BudgetGroup, read_account_budgets
 from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
-from shared.contracts.status.budgets import Budget, BudgetCause, CurrentUptime
-from shared.contracts.status.requests.budgets import AccountBudgetPage, BudgetPage
-from shared.errors import Unavailable
+from shared.requests.status.budgets import AccountBudgetPage, BudgetPage
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
 

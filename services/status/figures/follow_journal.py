@@ -16,6 +16,7 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import UNSET
 
+from garant.errors import OperatorError
 from services.sla.checkpoints.saved_facts import read_saved_facts
 from services.sla.figures.replica import JournalReplica
 from services.sla.late_facts.facts import Facts
@@ -24,7 +25,6 @@ from services.sla.runtime.sla_snapshots import decode_snapshot
 from services.sla.runtime.state_store import StateStore
 from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.clock import Clock
-from shared.errors import OperatorError
 from shared.kafka.blocking_reader import to_record
 from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector

@@ -9,11 +9,11 @@ from typing import Annotated
 import structlog
 from fastapi import APIRouter, Query, Response
 
+from garant.client.status.report import Report
+from garant.errors import Unavailable
 from services.sla.figures.report import CustomerPage, read_report
 from services.sla.figures.report_store import ReportStore
 from shared.clock import Clock
-from shared.contracts.status.report import Report
-from shared.errors import Unavailable
 from shared.web.api import AnyId
 
 log = structlog.get_logger()

@@ -14,6 +14,8 @@ from itertools import groupby
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.targets import Condition
+from garant.time import MINUTE
 from services.sla.projections.measures.availability import (
     Span,
     SubscriptionView,
@@ -46,10 +48,8 @@ from services.status.history.target_history import TargetHistory, is_corrected, 
 from services.status.site.config import ComponentConfig
 from services.status.site.model import DAYS, MONTHS, Component, ConditionChange, Correction, Day, Month
 from shared import calendar
-from shared.contracts.status.targets import Condition
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
-from shared.time import MINUTE
 
 
 class PageTime(Struct, frozen=True):

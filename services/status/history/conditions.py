@@ -11,6 +11,8 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from hashlib import sha256
 
+from garant.client.status.targets import Condition
+from garant.time import MINUTE
 from services.sla.projections.measures.availability import (
     Availability,
     Span,
@@ -29,8 +31,6 @@ from services.status.history.target_history import (
     state_index,
 )
 from services.status.site.model import ComponentOutage, ConditionChange, FailureCause
-from shared.contracts.status.targets import Condition
-from shared.time import MINUTE
 
 ConditionSpan = tuple[int, int, Condition]
 """From when until when (ms, half-open) a component had a condition. Neighbours differ."""

@@ -19,6 +19,9 @@ import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 
+from garant.client.status.terms import Verdict
+from garant.errors import OperatorError, Unavailable
+from garant.events.codec import decode_event
 from services.status import metrics
 from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
 from services.status.history.snapshot import encode_snapshot
@@ -27,9 +30,6 @@ from services.status.publishing.event_publisher import until_applied
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.terms.plans_in_use import note_subscription
 from shared.clock import Clock
-from shared.contracts.status.terms import Verdict
-from shared.errors import OperatorError, Unavailable
-from shared.events.codec import decode_event
 from shared.kafka import topic_reader
 from shared.kafka.permissions import explain_error
 from shared.kafka.publish import MAX_EVENT_BYTES

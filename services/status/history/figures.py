@@ -13,6 +13,7 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from garant.terms import Terms, Tiers, UptimeTerms
 from services.sla.figures.present_timelines import staying_up
 from services.sla.projections.engine.findings import count_outages
 from services.sla.projections.measures.availability import (
@@ -33,7 +34,6 @@ from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.uptime import figures_between
 from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
-from shared.terms.model import Terms, Tiers, UptimeTerms
 from shared.terms.versions import TermsVersions
 
 

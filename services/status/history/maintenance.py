@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from garant.client.status.maintenance import Phase
+from garant.terms import UptimeTerms
 from services.sla.projections.measures.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, in_every_language
 from shared import calendar
-from shared.contracts.status.maintenance import Phase
-from shared.terms.model import UptimeTerms
 from shared.terms.rules import excludes_maintenance, terms_of_month
 from shared.terms.versions import TermsVersions
 

@@ -15,6 +15,19 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events import (
+    DowntimeCorrected,
+    Event,
+    Source,
+    TargetConfigured,
+    TargetDeclared,
+    TargetObserved,
+    TargetsObserved,
+    TermsPublished,
+)
+from garant.events.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
+from garant.events.origin import origin_of, remember_origin
+from garant.time import plausible_instant
 from services.sla.projections.measures.timeline import NEVER, extend_observation
 from services.status.alerts.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
@@ -43,20 +56,8 @@ from services.status.site.model import (
 from services.status.terms.plans_in_use import KnownSubscriptions
 from services.status.terms.public_terms import public_terms
 from shared import calendar
-from shared.events import (
-    DowntimeCorrected,
-    Event,
-    Source,
-    TargetConfigured,
-    TargetDeclared,
-    TargetObserved,
-    TargetsObserved,
-    TermsPublished,
-)
-from shared.events.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
-from shared.kafka.cloudevents import origin_of, origin_scope, remember_origin
+from shared.kafka.cloudevents import origin_scope
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
-from shared.time import plausible_instant
 from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
 _FORGET_EVERY = 256

@@ -12,10 +12,10 @@ from pathlib import Path
 import msgspec
 import structlog
 
+from garant.events.codec import encode_state, state_decoder
+from garant.events.terms_forms import LATEST_FORM
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig
-from shared.events.codec import encode_state, state_decoder
-from shared.events.terms_forms import LATEST_FORM
 from shared.topics import TERMS_EVENTS
 
 log = structlog.get_logger()

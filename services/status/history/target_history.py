@@ -13,6 +13,14 @@ from functools import lru_cache
 import msgspec
 from msgspec import Struct
 
+from garant.events import (
+    DowntimeCorrected,
+    Evidence,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
+    RequestsCounted,
+    TargetStateChanged,
+)
 from services.sla.projections.measures.failed_requests import add_count, check_count
 from services.sla.projections.measures.timeline import (
     NEVER,
@@ -23,14 +31,6 @@ from services.sla.projections.measures.timeline import (
     record_state,
 )
 from services.status.site.model import FailureCause
-from shared.events import (
-    DowntimeCorrected,
-    Evidence,
-    MaintenanceAnnounced,
-    MaintenanceCancelled,
-    RequestsCounted,
-    TargetStateChanged,
-)
 
 Causes = tuple[FailureCause, ...]
 EventOfOneTarget = (

@@ -14,13 +14,13 @@ import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaConnectionError, KafkaError
 
+from garant.errors import OperatorError
+from garant.time import format_instant
 from shared.clock import Clock
-from shared.errors import OperatorError
 from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
-from shared.time import format_instant
 from shared.topics import Topic
 
 log = structlog.get_logger()

@@ -13,11 +13,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.terms import Verdict
+from garant.events import AnyTermsPublished, EventRejected, Source, TermsPublished
+from garant.events.codec import decode_entry_with_event
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.contracts.status.terms import Verdict
-from shared.events import AnyTermsPublished, EventRejected, Source, TermsPublished
-from shared.events.codec import decode_entry_with_event
 from shared.terms.versions import TermsVersions, publish_terms
 from shared.topics import TERMS_EVENTS
 

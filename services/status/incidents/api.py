@@ -9,6 +9,8 @@ from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import asdict
 from sqlalchemy import Engine
 
+from garant.client.status.incidents import IncidentResponse
+from garant.time import DAY
 from services.status.incidents.store import (
     find_incident,
     incidents_since,
@@ -19,10 +21,8 @@ from services.status.incidents.store import (
 from services.status.site.api import PublicIds
 from services.status.site.config import PageConfig
 from services.status.site.model import Incident
-from shared.contracts.status.incidents import IncidentResponse
-from shared.contracts.status.requests.page import NewIncident, NewUpdate
 from shared.database import Clock, read_transaction, write_transaction
-from shared.time import DAY
+from shared.requests.status.page import NewIncident, NewUpdate
 from shared.web.api import IdempotencyKey
 
 IncidentId = Annotated[str, Path(pattern=r"^[a-z0-9]{1,40}$")]

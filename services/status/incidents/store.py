@@ -9,14 +9,14 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, insert, or_, select, update
 
+from garant.client.status.incidents import Status
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.time import MINUTE
 from services.status.publishing.idempotency import digest_request, find_repeated
 from services.status.site.model import Incident, Update, in_every_language
 from services.status.tables import incident_updates, incidents
-from shared.contracts.status.incidents import Status
-from shared.contracts.status.requests.page import NewIncident, NewUpdate
 from shared.database import Clock, lock_name
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.time import MINUTE
+from shared.requests.status.page import NewIncident, NewUpdate
 
 _CLOCK_SLACK_MS = 5 * MINUTE
 """How far ahead of ours the clock of a caller may be."""

@@ -11,6 +11,10 @@ from fastapi import APIRouter, Response
 from msgspec.structs import asdict
 from sqlalchemy import Connection, Engine, Row
 
+from garant.client.status.maintenance import MaintenanceResponse, Phase
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import MaintenanceAnnounced, MaintenanceCancelled
+from garant.time import MINUTE, Instant
 from services.status.history.maintenance import NO_TEXT
 from services.status.history.projection import PageProjection
 from services.status.incidents.store import check_components
@@ -18,12 +22,8 @@ from services.status.maintenance.texts import plan_maintenance, read_changes, st
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.site.model import MaintenanceText, MaintenanceWindow
 from services.status.site.text_watcher import TextWatcher
-from shared.contracts.status.maintenance import MaintenanceResponse, Phase
-from shared.contracts.status.requests.page import MaintenancePlan, NewMaintenance
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import MaintenanceAnnounced, MaintenanceCancelled
-from shared.time import MINUTE, Instant
+from shared.requests.status.page import MaintenancePlan, NewMaintenance
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 

@@ -8,12 +8,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, insert, select
 
+from garant.client.status.maintenance import Action
 from services.status.incidents.store import new_id
 from services.status.publishing.idempotency import digest_request, find_repeated
 from services.status.site.model import MaintenanceText
 from services.status.tables import maintenance_changes
-from shared.contracts.status.maintenance import Action
-from shared.contracts.status.requests.page import MaintenancePlan
+from shared.requests.status.page import MaintenancePlan
 
 
 def plan_maintenance(

@@ -12,14 +12,14 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.time import DAY, format_instant
 from services.status.pages.locale import Locale
 from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.renderer import fill_template
 from services.status.site.model import ConditionChange, MaintenanceWindow, PostedUpdate, Site, Subject
 from shared.calendar import local_date
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
-from shared.time import DAY, format_instant
 
 FEEDS = ("feed.atom", "feed.rss", "feed.json")
 ROOT_FEEDS = {"history.atom": "feed.atom", "history.rss": "feed.rss"}

@@ -8,11 +8,11 @@ from typing import Any
 
 from markupsafe import Markup
 
+from garant.time import format_instant
 from services.status.pages.plain_text import one_line
 from services.status.site.model import MaintenanceWindow, Texts
 from shared.locales import locale
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import format_instant
 
 _TIME = Markup(
     '<time{id} datetime="{machine}"><span class="tl">{local}</span><span class="tu">{utc}</span></time>'

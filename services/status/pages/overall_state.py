@@ -7,10 +7,10 @@ from typing import Literal
 
 from msgspec import Struct
 
+from garant.client.status.incidents import Impact
+from garant.client.status.targets import Condition
 from services.status.pages.locale import Locale
 from services.status.site.model import IMPACTS, Component, Site
-from shared.contracts.status.incidents import Impact
-from shared.contracts.status.targets import Condition
 
 State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident", "critical", "nothing"]
 

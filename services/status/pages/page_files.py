@@ -15,6 +15,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.time import DAY
 from services.status.pages.badges import component_badge, favicon, overall_badge
 from services.status.pages.feeds import (
     FEEDS,
@@ -33,7 +34,6 @@ from shared.calendar import add_months, day_start, local_date
 from shared.locales.locale import LANGUAGES, Language
 from shared.profile.brand_files import brand_files
 from shared.terms.wording.locale import terms_locale
-from shared.time import DAY
 
 GROUPED_OVER = 40
 """With more components than this the front page shows groups, so that it stays small on a slow line."""

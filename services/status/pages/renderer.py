@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
+from garant.time import format_instant
 from services.status.pages import uptime_bars
 from services.status.pages.locale import LOCALES, Locale
 from services.status.pages.overall_state import component_state, count, overall_sentence, overall_state
@@ -23,7 +24,6 @@ from services.status.pages.text_links import feed_html, linked_paragraphs
 from services.status.site.model import Component, ConditionChange, Site
 from shared.locales.locale import Language
 from shared.profile.brand_files import brand_files
-from shared.time import format_instant
 
 _FRAGMENTS_MOST = 20_000
 _AS_OF = re.compile(rb'<time id="as-of" .*?</time>')

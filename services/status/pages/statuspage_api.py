@@ -14,6 +14,8 @@ from typing import Any
 
 import msgspec
 
+from garant.client.status.maintenance import Phase
+from garant.time import format_instant
 from services.status.pages.locale import Locale
 from services.status.pages.overall_state import component_state, count, open_impact, overall_state
 from services.status.pages.plain_text import clean
@@ -28,8 +30,6 @@ from services.status.site.model import (
     Update,
 )
 from shared.calendar import local_date
-from shared.contracts.status.maintenance import Phase
-from shared.time import format_instant
 
 _STATUS = {
     "up": "operational",

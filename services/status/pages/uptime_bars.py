@@ -12,9 +12,9 @@ from functools import lru_cache
 from markupsafe import Markup, escape
 from msgspec.structs import replace
 
+from garant.client.status.targets import Condition
 from services.status.pages.locale import Locale
 from services.status.site.model import DAYS, Component, Day, Figure
-from shared.contracts.status.targets import Condition
 
 _STEP, _HEIGHT = 5, 32
 """Of a bar, in units of the drawing: its width with the gap, and its height."""

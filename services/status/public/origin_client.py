@@ -7,8 +7,8 @@ from contextlib import closing, contextmanager
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from urllib.parse import urlsplit
 
+from garant.errors import OperatorError
 from services.status.public.protocol import HEARTBEAT_S
-from shared.errors import OperatorError
 
 _CONNECT_S = 3.0
 _READ_S = 3 * HEARTBEAT_S

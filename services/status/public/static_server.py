@@ -12,9 +12,9 @@ from pathlib import Path
 import uvicorn
 from starlette.types import ASGIApp
 
+from garant.errors import OperatorError
 from services.status.public.page_cache import PageCache
 from services.status.public.server import serve_pages
-from shared.errors import OperatorError
 from shared.runtime.health import check_port
 from shared.web.limits import HttpConnection, limit_bodies
 

@@ -17,16 +17,17 @@ from fastapi import params
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
+from garant.client.author import current_author
+from garant.errors import OperatorError, Unavailable
+from garant.events import TermsPublished
+from garant.events.codec import encode
+from garant.events.origin import ORIGIN, Origin
 from shared.clock import Clock
-from shared.errors import OperatorError, Unavailable
-from shared.events import TermsPublished
-from shared.events.codec import encode
-from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, event_headers
+from shared.kafka.cloudevents import AUTHOR, event_headers
 from shared.kafka.permissions import explain_error
 from shared.kafka.publish import send_record, service_broker
 from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, Topic, key_of
-from shared.web.author import current_author
 
 _TIMEOUT_S = 8.0
 _TURNS = 400

@@ -9,8 +9,8 @@ from msgspec import json
 from pydantic import BaseModel
 from sqlalchemy import Connection, Row, Table, select
 
+from garant.errors import Conflict
 from shared.database import lock_name
-from shared.errors import Conflict
 
 
 def find_repeated(connection: Connection, table: Table, key: str | None, digest: str) -> Row[Any] | None:

@@ -14,9 +14,9 @@ from contextlib import asynccontextmanager, suppress
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError
 
+from garant.errors import Unavailable
 from services.status.history.consumer import EventConsumer
 from shared.database import lock_name
-from shared.errors import Unavailable
 from shared.topics import Topic
 
 _WAIT_S = 20

@@ -13,7 +13,7 @@ from time import sleep
 
 import structlog
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.runtime.health import PortTaken, check_port
 
 log = structlog.get_logger()

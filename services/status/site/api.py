@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection
 
 from fastapi import APIRouter
 
+from garant.client.status.page import ComponentResponse, PageResponse
 from services.status.site.config import PageConfig
-from shared.contracts.status.page import ComponentResponse, PageResponse
 
 PublicIds = Callable[[Collection[str] | None], list[str]]
 """Returns the ids of all components. Raises Unavailable while any of the given ones may be still unread."""

@@ -16,12 +16,12 @@ from typing import Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.incidents import Impact, Status
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.client.support.profile import Brand
 from services.sla.projections.promises.uptime import format_percent
 from shared.calendar import local_date, month_of
-from shared.contracts.status.incidents import Impact, Status
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
-from shared.contracts.support.profile import Brand
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.rules import measured_time
 from shared.terms.wording.sections import Section

@@ -10,17 +10,17 @@ from fastapi.responses import HTMLResponse, Response
 from msgspec.structs import replace
 from sqlalchemy import Engine
 
+from garant.client.status.maintenance import Phase
+from garant.errors import NotFound, Unavailable
 from services.status.history.maintenance import exclusion_at, is_excluded
 from services.status.history.projection import PageProjection
 from services.status.incidents.store import find_incident
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.site.model import Incident, MaintenanceWindow, Site, Update, in_every_language
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.requests.page import NewIncident, NewMaintenance, NewUpdate
 from shared.database import Clock, read_transaction
-from shared.errors import NotFound, Unavailable
 from shared.locales.locale import Language
 from shared.profile.brand_files import brand_files
+from shared.requests.status.page import NewIncident, NewMaintenance, NewUpdate
 from shared.web.api import AnyId
 
 _ID = "preview"

@@ -14,16 +14,16 @@ import structlog
 from msgspec import DecodeError, Struct, json
 from sqlalchemy import Engine, select
 
+from garant.client.support.profile import Brand
+from garant.time import DAY
 from services.status import metrics
 from services.status.evidence.signer import list_public_keys
 from services.status.incidents.store import incidents_since
 from services.status.maintenance.texts import read_maintenance_texts
 from services.status.site.model import Incident, MaintenanceText, PublicKey
 from services.status.tables import BRANDS, FEED_REVISIONS, announced
-from shared.contracts.support.profile import Brand
 from shared.database import Clock, WriteWatch, read_transaction
 from shared.security.private_files import write_atomically
-from shared.time import DAY
 
 log = structlog.get_logger()
 

@@ -8,10 +8,10 @@ from datetime import timedelta
 
 from msgspec import Struct
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
 from services.status.site.model import DAYS, MONTHS, ConditionChange, Correction, PostedUpdate, Site, Subject
 from shared.calendar import add_months, dates, local_date, month_of
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
 
 _KNOWN = (Condition.UP, Condition.DOWN)
 

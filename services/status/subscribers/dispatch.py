@@ -14,6 +14,7 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, delete, func, or_, select
 
+from garant.time import DAY, Instant
 from services.status.metrics import ANNOUNCEMENTS
 from services.status.site.model import ConditionChange, Site
 from services.status.subscribers.announcements import (
@@ -28,7 +29,6 @@ from services.status.subscribers.webhooks import queue_calls
 from services.status.tables import announced, notifications, subscribers, webhooks
 from shared.database import Clock, insert_missing, write_transaction
 from shared.runtime.failpoints import failpoint
-from shared.time import DAY, Instant
 
 log = structlog.get_logger()
 

@@ -23,6 +23,8 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
+from garant.email_address import normalize_address
+from garant.time import HOUR, Instant
 from services.status.metrics import FORMS
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer
@@ -40,8 +42,6 @@ from services.status.subscribers.subscriptions import (
 )
 from shared.database import Clock, read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import HOUR, Instant
-from shared.user_input.email_address import normalize_address
 
 log = structlog.get_logger()
 

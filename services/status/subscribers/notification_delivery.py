@@ -13,19 +13,19 @@ from typing import Any, NamedTuple
 import structlog
 from sqlalchemy import Connection, Engine, delete, func, select
 
+from garant.client.support.notifications import ERASE_SUBSCRIBER_EMAILS, QUEUE_STATUS_NOTIFICATIONS
+from garant.time import MINUTE, Instant
 from services.status import metrics
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed
 from services.status.subscribers.subscriptions import delete_unconfirmed, unsubscribe
 from services.status.tables import notifications, subscribers, subscription_requests
-from shared.contracts.support.client import Refusal, SupportClient
-from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.notifications import ERASE_SUBSCRIBER_EMAILS, QUEUE_STATUS_NOTIFICATIONS
-from shared.contracts.support.requests.status_notifications import MAX_NOTIFICATIONS
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.database.queues import rest_until_work
+from shared.requests.support.status_notifications import MAX_NOTIFICATIONS
 from shared.runtime.failpoints import failpoint
-from shared.time import MINUTE, Instant
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()
 

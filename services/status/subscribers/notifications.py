@@ -6,14 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.time import HOUR, format_instant
 from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
-from shared.contracts.support.requests import status_notifications as messages
-from shared.contracts.support.requests.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 from shared.locales.locale import Language
-from shared.time import HOUR, format_instant
+from shared.requests.support import status_notifications as messages
+from shared.requests.support.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 
 CONFIRM_WITHIN_MS = 48 * HOUR
 _PARAGRAPHS_MOST = 100

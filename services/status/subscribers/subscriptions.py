@@ -15,12 +15,12 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, delete, func, insert, select, update
 
+from garant.email_address import domain_of, mailbox_key
+from garant.time import DAY, HOUR, Instant
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import Clock, insert_missing, lock_name
 from shared.locales.locale import Language
-from shared.time import DAY, HOUR, Instant
-from shared.user_input.email_address import domain_of, mailbox_key
 
 _ERASE_AGAIN_MS = HOUR
 """An email may be on its way to support while its recipient unsubscribes, so support is told to erase the

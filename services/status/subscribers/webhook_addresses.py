@@ -17,8 +17,8 @@ from urllib.parse import urlsplit
 import httpcore
 from msgspec import Struct
 
-from shared.contracts.status.webhooks import URL_MOST
-from shared.errors import InvalidRequest
+from garant.client.status.webhooks import URL_MOST
+from garant.errors import InvalidRequest
 from shared.security.ip_addresses import IpAddress, address_kind
 
 Lookup = Callable[[str], Awaitable[list[str]]]

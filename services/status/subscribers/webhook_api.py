@@ -8,6 +8,13 @@ from collections.abc import Callable
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine
 
+from garant.client.status.webhooks import (
+    AddedWebhookResponse,
+    TestCallResponse,
+    WebhookResponse,
+    WebhookWithCallsResponse,
+)
+from garant.errors import InvalidRequest
 from services.status.incidents.store import check_components
 from services.status.site.api import PublicIds
 from services.status.subscribers.webhook_addresses import AddressRules, check_reachable
@@ -21,16 +28,9 @@ from services.status.subscribers.webhooks import (
     remove_webhook,
 )
 from shared.alerts.kinds import ALERT_KINDS
-from shared.contracts.status.requests.webhooks import NewWebhook
-from shared.contracts.status.webhooks import (
-    AddedWebhookResponse,
-    TestCallResponse,
-    WebhookResponse,
-    WebhookWithCallsResponse,
-)
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import InvalidRequest
 from shared.locales.locale import Language
+from shared.requests.status.webhooks import NewWebhook
 from shared.web.api import AnyId, IdempotencyKey
 
 

@@ -19,6 +19,7 @@ import structlog
 from msgspec import Struct
 from sqlalchemy import Engine, exists, func, select, update
 
+from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
 from services.status.metrics import WEBHOOK_CALLS
 from services.status.subscribers.webhook_addresses import (
     AddressRules,
@@ -32,7 +33,6 @@ from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_tra
 from shared.database.leader_election import leadership
 from shared.database.queues import is_due, rest_until_work, run_queue, take_results
 from shared.runtime.failpoints import failpoint
-from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from shared.web.retry_after import parse_retry_after
 from shared.web.webhook_signature import signed_headers
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.alerts.kinds import AlertKind
-from shared.contracts.status.webhooks import WebhookFormat
+from garant.choices import AlertKind
+from garant.client.status.webhooks import WebhookFormat
 from shared.locales.locale import Language
 
 

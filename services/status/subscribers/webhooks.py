@@ -11,6 +11,11 @@ from typing import Any
 import msgspec
 from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
+from garant.client.status.alerts import LISTED_ON_REQUEST
+from garant.client.status.webhooks import WebhookCallResponse, WebhookResponse
+from garant.client.support.staff_alerts import StaffAlert
+from garant.errors import NotFound
+from garant.time import DAY, Instant, format_instant
 from services.status.publishing.idempotency import find_repeated
 from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
@@ -19,11 +24,6 @@ from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOpti
 from services.status.tables import webhook_calls, webhooks
 from shared.alerts.wording import alert_locale, describe_alert
 from shared.clock import Clock
-from shared.contracts.status.alerts import LISTED_ON_REQUEST
-from shared.contracts.status.webhooks import WebhookCallResponse, WebhookResponse
-from shared.contracts.support.staff_alerts import StaffAlert
-from shared.errors import NotFound
-from shared.time import DAY, Instant, format_instant
 
 KEPT_MS = 30 * DAY
 """How long calls that ended are shown."""

@@ -7,9 +7,10 @@ from typing import Any
 
 import msgspec
 
-from shared.contracts.status.checks import ProbeCheck, ProbeHeader, ProbeOptions
-from shared.errors import InvalidRequest
-from shared.events import Check, CheckOptions, TargetConfigured
+from garant.client.status.checks import CheckResponse, HeaderResponse, OptionsResponse
+from garant.errors import InvalidRequest
+from garant.events import Check, CheckOptions, TargetConfigured
+from shared.requests.status.checks import ProbeCheck
 from shared.targets import check_options as rules
 
 _MAX_OPTIONS_BYTES = 500_000
@@ -66,7 +67,7 @@ def check_timeouts(event: TargetConfigured) -> None:
             )
 
 
-def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) -> list[ProbeCheck]:
+def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) -> list[CheckResponse]:
     """The checks as the API answers, and takes them again. What is stored is not judged again."""
     by_name = {one.check: one for one in options}
     described = []
@@ -74,17 +75,19 @@ def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) ->
         own = by_name.get(check.check)
         path, given = (own.path, _options_of(own)) if own else (None, None)
         described.append(
-            ProbeCheck.model_construct(check=check.check, required=check.required, path=path, options=given)
+            CheckResponse.model_construct(
+                check=check.check, required=check.required, path=path, options=given
+            )
         )
     return described
 
 
-def _options_of(stored: CheckOptions) -> ProbeOptions | None:
+def _options_of(stored: CheckOptions) -> OptionsResponse | None:
     values: dict[str, Any] = {
         name: list(value) if isinstance(value, tuple) else value
         for name, value in msgspec.to_builtins(stored).items()
-        if name in ProbeOptions.model_fields
+        if name in OptionsResponse.model_fields
     }
     if "headers" in values:
-        values["headers"] = [ProbeHeader.model_construct(**one) for one in values["headers"]]
-    return ProbeOptions.model_construct(**values) if values else None
+        values["headers"] = [HeaderResponse.model_construct(**one) for one in values["headers"]]
+    return OptionsResponse.model_construct(**values) if values else None

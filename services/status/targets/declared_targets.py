@@ -10,11 +10,11 @@ from collections.abc import Callable
 
 from sqlalchemy import Engine, delete, select
 
+from garant.events import TargetDeclared
+from garant.events.codec import decode_probe_event, encode
 from services.status.history.projection import PageProjection
 from services.status.tables import declared_targets
 from shared.database import read_transaction, upsert, write_transaction
-from shared.events import TargetDeclared
-from shared.events.codec import decode_probe_event, encode
 
 _SAVE_EVERY_S = 5.0
 

@@ -7,17 +7,17 @@ import asyncio
 
 from fastapi import APIRouter
 
+from garant.client.author import current_author
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import DowntimeCorrected, ImportBatch
+from garant.time import MINUTE, Instant
 from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory, is_corrected
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
-from shared.contracts.status.requests.targets import ImportedCorrections
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import DowntimeCorrected, ImportBatch
-from shared.time import MINUTE, Instant
+from shared.requests.status.targets import ImportedCorrections
 from shared.topics import UPTIME_CHANGES
-from shared.web.author import current_author
 
 
 def import_routes(

@@ -13,17 +13,17 @@ import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
 from msgspec import Struct
 
+from garant.errors import OperatorError
+from garant.events import ProbeOutcome, ProbeResults, TargetDeclared
+from garant.events.codec import Undecodable, decode_probe_event
+from garant.time import MINUTE
 from shared.clock import Clock
-from shared.errors import OperatorError
-from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
-from shared.events.codec import Undecodable, decode_probe_event
 from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.permissions import explain_error
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX
-from shared.time import MINUTE
 from shared.topics import PROBE_RESULTS
 
 log = structlog.get_logger()

@@ -7,10 +7,10 @@ from typing import Annotated
 
 from fastapi import APIRouter, Query
 
+from garant.client.status.targets import Condition, Measuring, MeasuringProblems
 from services.status.history.projection import PageProjection
 from services.status.targets.target_view import TargetView, TargetViews
 from shared.clock import Clock
-from shared.contracts.status.targets import Condition, Measuring, MeasuringProblems
 from shared.web.api import AnyId, Text
 
 

@@ -9,24 +9,8 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
 
-from services.status.history.projection import PageProjection
-from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
-from services.status.site.config import new_id
-from services.status.site.model import Figure
-from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
-from services.status.targets.import_routes import import_routes
-from services.status.targets.latest_results import LatestResults, Results
-from services.status.targets.target_view import TargetView, TargetViews, page_components
-from shared.calendar import local_date
-from shared.clock import Clock
-from shared.contracts.status.requests.targets import (
-    NewCorrection,
-    NewTarget,
-    TargetPage,
-    TargetSettings,
-    Trial,
-)
-from shared.contracts.status.targets import (
+from garant.client.author import current_author
+from garant.client.status.targets import (
     Condition,
     CorrectionResponse,
     GroupResponse,
@@ -37,14 +21,24 @@ from shared.contracts.status.targets import (
     TargetResponse,
     TrialResponse,
 )
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import DowntimeCorrected, TargetConfigured
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import DowntimeCorrected, TargetConfigured
+from garant.time import MINUTE, Instant, format_instant
+from services.status.history.projection import PageProjection
+from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.site.config import new_id
+from services.status.site.model import Figure
+from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
+from services.status.targets.import_routes import import_routes
+from services.status.targets.latest_results import LatestResults, Results
+from services.status.targets.target_view import TargetView, TargetViews, page_components
+from shared.calendar import local_date
+from shared.clock import Clock
+from shared.requests.status.targets import NewCorrection, NewTarget, TargetPage, TargetSettings, Trial
 from shared.targets.checks import TRIAL_PREFIX
 from shared.terms.versions import TermsVersions
-from shared.time import MINUTE, Instant, format_instant
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 from shared.user_input.words import matches
-from shared.web.author import current_author
 from shared.web.paging import PAGED, CutPage
 
 _TargetId = Annotated[str, Path(min_length=1, max_length=200)]

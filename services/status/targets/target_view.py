@@ -7,6 +7,9 @@ from typing import Literal
 
 from msgspec import Struct
 
+from garant.client.status.targets import Condition
+from garant.events import Check, TargetConfigured, TargetDeclared
+from garant.time import DAY, MINUTE, SECOND
 from services.status.history.component_history import (
     ComponentHistory,
     PageTime,
@@ -19,10 +22,7 @@ from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Component, Month
 from services.status.targets.latest_results import LatestResults, Results
-from shared.contracts.status.targets import Condition
-from shared.events import Check, TargetConfigured, TargetDeclared
 from shared.targets.checks import TRIAL_PREFIX
-from shared.time import DAY, MINUTE, SECOND
 
 Source = Literal["console", "file"]
 _ORDER = {Condition.DOWN: 0, Condition.UNMEASURED: 1, Condition.SILENT: 2, Condition.UP: 3}

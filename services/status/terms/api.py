@@ -11,24 +11,24 @@ from fastapi import APIRouter, Response
 from fastapi.exceptions import RequestValidationError
 from sqlalchemy import Engine, Row, select
 
+from garant.client.author import current_author
+from garant.client.status.terms import PublishedTermsResponse, State, TermsResponse, TermsWarning
+from garant.errors import Conflict
+from garant.events import TermsPublished
+from garant.terms import BUILT_IN_VERSION
 from services.status.history.projection import PageProjection
 from services.status.history.verdicts import JudgedTerms, accepted_terms
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.tables import published_terms
 from services.status.terms.plans_in_use import SubscriptionsAffected, check_subscriptions
 from shared.calendar import local_date
-from shared.contracts.status.requests.terms import NewTerms
-from shared.contracts.status.terms import PublishedTermsResponse, State, TermsResponse, TermsWarning
 from shared.database import Clock, read_transaction, upsert, write_transaction
-from shared.errors import Conflict
-from shared.events import TermsPublished
+from shared.requests.status.terms import NewTerms
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.traps import find_date_traps, find_traps
-from shared.terms.model import BUILT_IN_VERSION
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
-from shared.web.author import current_author
 
 _VERDICT_TURNS = 100
 """Two seconds. Without the SLA service there is no verdict to wait for."""

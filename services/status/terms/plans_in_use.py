@@ -13,11 +13,11 @@ from typing import Literal
 
 from msgspec import Struct
 
-from shared.errors import Unavailable
-from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted, TermsPublished
-from shared.events.codec import decode_entry_with_event
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
+from garant.errors import Unavailable
+from garant.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted, TermsPublished
+from garant.events.codec import decode_entry_with_event
+from garant.money import Amount
+from garant.terms import BUILT_IN
 from shared.terms.plans import PlanHistory, change_plan, start_plans
 from shared.terms.versions import TermsRejected
 

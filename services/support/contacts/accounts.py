@@ -8,10 +8,10 @@ from typing import Any
 
 from sqlalchemy import Connection, Select, func, select, union
 
+from garant.client.support.contacts import Account
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import addresses, contacts, subscriptions, tickets
 from shared.calendar import local_date
-from shared.contracts.support.contacts import Account
 from shared.database.text_search import contains_text
 
 

@@ -7,22 +7,16 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine
 
+from garant.client.fields import ID
+from garant.client.support.contacts import Account, Contact, ErasedContact, ImportedContacts, RemainingQuota
+from garant.client.support.fields import EmailAddress
 from services.support.contacts import contacts
 from services.support.contacts.accounts import find_accounts, select_account_ids
 from services.support.contacts.import_contacts import import_contacts
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tickets.people import erase_contact
-from shared.contracts.fields import ID
-from shared.contracts.support.contacts import (
-    Account,
-    Contact,
-    ErasedContact,
-    ImportedContacts,
-    RemainingQuota,
-)
-from shared.contracts.support.fields import EmailAddress
-from shared.contracts.support.requests.contacts import AccountQuery, ImportContacts, PutContact
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.support.contacts import AccountQuery, ImportContacts, PutContact
 from shared.web.api import Text
 from shared.web.paging import PAGED, CutPage
 

@@ -8,13 +8,13 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, delete, insert, select, true, update
 
+from garant.client.author import current_author
+from garant.client.support.contacts import Contact
+from garant.email_address import InvalidAddress, normalize_address
+from garant.errors import Conflict, InvalidRequest, NotFound
 from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import addresses, contacts
-from shared.contracts.support.contacts import Contact
 from shared.database import Clock, lock_name, upsert
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.user_input.email_address import InvalidAddress, normalize_address
-from shared.web.author import current_author
 
 IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
 """The condition of a contact who was neither removed nor erased."""

@@ -9,12 +9,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, insert, select, update
 
+from garant.client.author import current_author
+from garant.client.support.contacts import ContactOutcome, ImportedContacts
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import PENDING, addresses, contacts, notifications
-from shared.contracts.support.contacts import ContactOutcome, ImportedContacts
-from shared.contracts.support.requests.contacts import ImportContacts, ImportedContact
 from shared.database import Clock, lock_name
-from shared.web.author import current_author
+from shared.requests.support.contacts import ImportContacts, ImportedContact
 
 _MAX_IN_QUERY = 500
 

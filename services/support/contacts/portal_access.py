@@ -6,16 +6,16 @@ from typing import Any
 
 from sqlalchemy import Connection, Row
 
+from garant.client.support.contacts import Contact, Recipient
+from garant.client.support.portal import NewSession, SignedInContact
+from garant.errors import NotFound
 from services.support.contacts.contacts import find_by_address, get_contact
 from services.support.installation.backups.review import note_for_review
 from services.support.installation.sign_in.links import digest_of, email_link, is_link_due, use_link
 from services.support.installation.sign_in.sessions import ENDED, SESSION_MS, get_session, store_session
 from services.support.settings import SupportSettings
 from services.support.tables import portal_sessions, sign_in_links
-from shared.contracts.support.contacts import Contact, Recipient
-from shared.contracts.support.portal import NewSession, SignedInContact
 from shared.database import lock_name
-from shared.errors import NotFound
 
 
 def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:

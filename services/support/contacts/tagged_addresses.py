@@ -9,9 +9,9 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Select, func, select
 
+from garant.client.support.contacts import Contact
 from services.support.contacts.contacts import IS_CONTACT, find_by_address
 from services.support.tables import addresses, contacts
-from shared.contracts.support.contacts import Contact
 
 
 def remove_tag(address: str) -> str:

@@ -8,13 +8,13 @@ from typing import Annotated
 from fastapi import APIRouter, Query, Response
 from sqlalchemy import Engine
 
+from garant.client.support.help_desks import HelpDeskStatus, Organization
 from services.support.help_desks.organizations import count_unmatched, list_organizations, match_organization
 from services.support.help_desks.polling import list_polls
 from services.support.help_desks.registry import desks_in_use
 from services.support.settings import SupportSettings
-from shared.contracts.support.help_desks import HelpDeskStatus, Organization
-from shared.contracts.support.requests.help_desks import OrganizationMatch
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.support.help_desks import OrganizationMatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 

@@ -8,6 +8,9 @@ from typing import Any, TypeVar
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
+from garant import events
+from garant.errors import InvalidRequest
+from garant.time import Instant
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.help_desks.desk_ticket import DeskTicket
 from services.support.help_desks.logged_time import reconcile_work
@@ -25,10 +28,7 @@ from services.support.tickets.ticket_events import (
     open_ticket,
     record_event,
 )
-from shared import events
 from shared.database import Clock, lock_name, upsert
-from shared.errors import InvalidRequest
-from shared.time import Instant
 
 _Value = TypeVar("_Value")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TypeVar
 
-from shared.events import TicketKind
+from garant.events import TicketKind
 from shared.user_input.words import fold_text
 
 RANKED_KINDS: tuple[TicketKind, ...] = ("bug", "global", "account", "unclassified")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.events import Severity, TicketKind
+from garant.events import Severity, TicketKind
 
 
 class DeskOrganization(Struct, frozen=True):

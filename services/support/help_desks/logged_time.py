@@ -12,12 +12,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from garant import events
+from garant.time import Instant
 from services.support.help_desks.desk_ticket import DeskTicket
 from services.support.help_desks.staff_changes import read_staff_changes
 from services.support.tables import tickets
 from services.support.tickets.ticket_commands import list_work
-from shared import events
-from shared.time import Instant
 
 
 def reconcile_work(

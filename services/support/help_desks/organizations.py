@@ -6,6 +6,9 @@ from itertools import chain, count
 
 from sqlalchemy import Connection, func, select, update
 
+from garant.client.support.contacts import Contact
+from garant.client.support.help_desks import Organization
+from garant.errors import InvalidRequest, NotFound
 from services.support.help_desks.desk_ticket import DeskOrganization
 from services.support.settings import SupportSettings
 from services.support.tables import desk_tickets, organizations, subscriptions, tickets
@@ -13,10 +16,7 @@ from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import reassign_ticket
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import get_ticket, lock_current_ticket
-from shared.contracts.support.contacts import Contact
-from shared.contracts.support.help_desks import Organization
 from shared.database import Clock, lock_name, upsert
-from shared.errors import InvalidRequest, NotFound
 
 _ACCOUNT = func.coalesce(organizations.c.account, organizations.c.preset)
 _ITS_TICKETS = (

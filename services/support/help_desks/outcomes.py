@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable
 from sqlalchemy import Connection, select
 from sqlalchemy.exc import SQLAlchemyError
 
+from garant.time import DAY, format_instant
 from services.support.tables import SUPPORT_DATABASE, counters
 from shared.database import DatabaseUnusable, open_read_only, read_transaction, upsert
 from shared.runtime.diagnosis import Diagnosis
-from shared.time import DAY, format_instant
 
 RECENT_MS = 7 * DAY
 

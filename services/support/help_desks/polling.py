@@ -14,6 +14,9 @@ from typing import Any, Protocol
 import structlog
 from sqlalchemy import Connection, Engine, Row, select, update
 
+from garant.client.support.help_desks import PollStatus
+from garant.errors import Conflict, InvalidRequest, OperatorError
+from garant.time import DAY, MINUTE
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.help_desks.organizations import store_organization
@@ -24,13 +27,10 @@ from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import desk_polls
 from services.support.tickets.ticket_events import get_ticket
 from shared.calendar import day_start
-from shared.contracts.support.help_desks import PollStatus
 from shared.database import Clock, upsert, write_transaction
 from shared.database.leader_election import leadership
 from shared.database.locks import POLLING_HELP_DESKS
-from shared.errors import Conflict, InvalidRequest, OperatorError
 from shared.runtime.failpoints import failpoint
-from shared.time import DAY, MINUTE
 
 log = structlog.get_logger()
 

@@ -8,9 +8,9 @@ from uuid import uuid4
 
 from sqlalchemy import Connection, select
 
+from garant import events
+from garant.events.codec import decode_event
 from services.support.tables import ticket_events
-from shared import events
-from shared.events.codec import decode_event
 
 _KEY = "zammad-delivery/"
 """It is stored, and so has kept its name for every desk."""

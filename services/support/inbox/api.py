@@ -8,6 +8,16 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine, Row
 
+from garant.client.support.inbox import (
+    DiscardedEmails,
+    ErasedMessage,
+    Message,
+    MessageWithFiles,
+    MessageWithText,
+    QuarantinedAccount,
+)
+from garant.client.support.tickets import Ticket
+from garant.time import DAY
 from services.support.email.reading.attachments import download_attachment
 from services.support.email.reading.forwards import find_forwarded_sender
 from services.support.email.reading.own_addresses import is_staff
@@ -17,24 +27,8 @@ from services.support.inbox.store import list_messages, list_quarantine, list_qu
 from services.support.settings import SupportSettings
 from services.support.tickets.people.erase_contact import erase_message
 from services.support.tickets.ticket_queries import read_ticket
-from shared.contracts.support.inbox import (
-    DiscardedEmails,
-    ErasedMessage,
-    Message,
-    MessageWithFiles,
-    MessageWithText,
-    QuarantinedAccount,
-)
-from shared.contracts.support.requests.inbox import (
-    DiscardEmail,
-    DiscardSender,
-    MessageFilter,
-    ReleaseEmail,
-    SplitEmail,
-)
-from shared.contracts.support.tickets import Ticket
 from shared.database import Clock, read_transaction, write_transaction
-from shared.time import DAY
+from shared.requests.support.inbox import DiscardEmail, DiscardSender, MessageFilter, ReleaseEmail, SplitEmail
 
 MessageNumber = Annotated[int, Path(ge=1, le=2**53)]
 

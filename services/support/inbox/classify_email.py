@@ -6,6 +6,10 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from garant.client.support.inbox import MessageState
+from garant.email_address import domain_of
+from garant.events import FirstResponseSent, TicketEvent, TicketReopened
+from garant.time import DAY, Instant
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.own_addresses import is_colleague, is_our_mailbox, is_staff
 from services.support.inbox.email_context import EmailContext, ReferencedTicket
@@ -13,10 +17,6 @@ from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import find_why_internal, is_written_by_program, went_to_customer
 from services.support.settings import SupportSettings
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
-from shared.contracts.support.inbox import MessageState
-from shared.events import FirstResponseSent, TicketEvent, TicketReopened
-from shared.time import DAY, Instant
-from shared.user_input.email_address import domain_of
 
 REACTION = "an emoji reaction"
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from sqlalchemy import inspect
 from sqlalchemy.exc import SQLAlchemyError
 
+from garant.time import DAY
 from services.support.email.imap.imap_folder import ImapFolder, is_session_trouble
 from services.support.email.imap.mailbox import SERVER_ERRORS, explain_error
 from services.support.email.reading.mime_parts import parse_headers
@@ -32,7 +33,6 @@ from services.support.tables import SUPPORT_DATABASE, refresh_tokens
 from shared.database import DatabaseUnusable, file_of, open_engine, parsed_url, wall_clock
 from shared.runtime.diagnosis import Diagnosis
 from shared.settings import HomeSettings, SettingsInvalid
-from shared.time import DAY
 from shared.web.oauth import AccessTokens, RefreshToken, TokenError, TokenRefused
 
 _WITHIN_S = 10.0

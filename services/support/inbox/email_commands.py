@@ -7,6 +7,12 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, func, update
 
+from garant.client.author import current_author
+from garant.client.support.contacts import Contact
+from garant.email_address import domain_of
+from garant.errors import InvalidRequest, NotFound
+from garant.events import Severity, TicketReopened
+from garant.time import Instant
 from services.support.contacts.contacts import get_contact
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.imap.mailbox import FetchedEmail
@@ -35,12 +41,6 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from shared.clock import Clock
-from shared.contracts.support.contacts import Contact
-from shared.errors import InvalidRequest, NotFound
-from shared.events import Severity, TicketReopened
-from shared.time import Instant
-from shared.user_input.email_address import domain_of
-from shared.web.author import current_author
 
 _SPLIT = "split off by a person"
 

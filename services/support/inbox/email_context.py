@@ -8,6 +8,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, Select, func, select
 
+from garant.client.support.contacts import Contact
+from garant.time import HOUR
 from services.support.contacts.contacts import list_contacts
 from services.support.contacts.tagged_addresses import find_by_sender, has_any_tag
 from services.support.email.reading.own_addresses import is_colleague, is_no_reply, is_staff
@@ -19,9 +21,7 @@ from services.support.tables import messages, notifications, outgoing_emails, ti
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
-from shared.contracts.support.contacts import Contact
 from shared.database import lock_name
-from shared.time import HOUR
 
 
 class ReferencedTicket(Struct, frozen=True):

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
+from garant.client.support.contacts import Contact
 from services.support import metrics
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import read_attachments
@@ -39,7 +40,6 @@ from services.support.tickets.ticket_events import (
     open_ticket,
     record_event,
 )
-from shared.contracts.support.contacts import Contact
 from shared.database import Clock, next_number, write_transaction
 from shared.runtime.failpoints import failpoint
 

@@ -8,6 +8,10 @@ from hashlib import sha256
 from msgspec.structs import replace
 from sqlalchemy import Connection, func, select
 
+from garant.client.support.profile import Profile
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import TicketOpened
+from garant.time import HOUR
 from services.support.contacts.contacts import get_contact
 from services.support.contacts.portal_access import check_session
 from services.support.email.imap.mailbox import FetchedEmail
@@ -27,12 +31,8 @@ from services.support.tables import messages, subscriptions
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
 from services.support.tickets.ticket_events import NewTicket, email_origin, event_with_key, open_ticket
 from shared.calendar import local_date
-from shared.contracts.support.profile import Profile
-from shared.contracts.support.requests.portal import OpenOwnTicket
 from shared.database import Clock, next_number
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import TicketOpened
-from shared.time import HOUR
+from shared.requests.support.portal import OpenOwnTicket
 from shared.user_input.encoded_words import sanitize_header
 
 _MAILBOX = "portal"

@@ -8,6 +8,7 @@ from hashlib import sha256
 
 from msgspec import Struct
 
+from garant.events import Severity
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.address_headers import parse_addresses
 from services.support.email.reading.google_group import restore_author_headers
@@ -18,7 +19,6 @@ from services.support.email.reading.sender_authentication import authenticate_se
 from services.support.email.reading.severity import parse_severity
 from services.support.settings import SupportSettings
 from shared.clock import Clock
-from shared.events import Severity
 
 _LARGE = 4_000_000
 

@@ -15,13 +15,13 @@ from aiosmtpd.lmtp import LMTP
 from aiosmtpd.smtp import SMTP
 from sqlalchemy import Engine
 
+from garant.time import DAY, SECOND, Instant
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.mime_parts import parse_headers
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
 from shared.clock import Clock
 from shared.runtime.failpoints import failpoint
-from shared.time import DAY, SECOND, Instant
 
 log = structlog.get_logger()
 

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, delete, func, insert, select
 
+from garant.client.support.inbox import MessageState, QuarantinedAccount
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.tables import (
@@ -18,9 +19,8 @@ from services.support.tables import (
     raw_messages,
 )
 from services.support.tickets.full_text import index_ticket
-from shared.contracts.support.inbox import MessageState, QuarantinedAccount
-from shared.contracts.support.requests.inbox import MessageFilter
 from shared.database import Clock, upsert
+from shared.requests.support.inbox import MessageFilter
 
 RELEASABLE = ("quarantined", "automatic", "discarded")
 """The states of emails that a person may still turn into a ticket."""

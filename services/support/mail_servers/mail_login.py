@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.security.ip_addresses import is_loopback_host
 
 _ENCODED = re.compile(r"[A-Za-z0-9+/_.~-]{60,}={0,2}")

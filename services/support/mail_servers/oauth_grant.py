@@ -7,8 +7,8 @@ from typing import Literal, Protocol
 
 from pydantic import SecretStr
 
+from garant.client.support.setup import Login
 from services.support.mail_servers.mail_providers import PROVIDERS
-from shared.contracts.support.setup import Login
 from shared.settings import SettingsInvalid
 from shared.web.oauth import AccessTokens, ClientCredentials, Grant, RefreshToken, ServiceAccount
 

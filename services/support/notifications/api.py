@@ -8,6 +8,17 @@ from typing import Annotated
 from fastapi import APIRouter, Body, Path, Query
 from sqlalchemy import Engine, select
 
+from garant.client.fields import ID
+from garant.client.support.notifications import (
+    AlertReceipt,
+    ErasedEmails,
+    InvoiceEmailDelivery,
+    InvoiceEmailState,
+    NotificationState,
+    PendingNotification,
+    QueuedEmails,
+)
+from garant.client.support.staff_alerts import StaffAlert
 from services.support.email.sending.outbox import erase_statements
 from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
 from services.support.notifications.invoice_emails import (
@@ -22,21 +33,10 @@ from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.people.erase_contact import erase_emails
-from shared.contracts.fields import ID
-from shared.contracts.support.notifications import (
-    AlertReceipt,
-    ErasedEmails,
-    InvoiceEmailDelivery,
-    InvoiceEmailState,
-    NotificationState,
-    PendingNotification,
-    QueuedEmails,
-)
-from shared.contracts.support.requests.customer_emails import CreditEmail, StatementEmail
-from shared.contracts.support.requests.invoice_email import DeliveryQuery, InvoiceEmail
-from shared.contracts.support.requests.status_notifications import StatusNotifications
-from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.support.customer_emails import CreditEmail, StatementEmail
+from shared.requests.support.invoice_email import DeliveryQuery, InvoiceEmail
+from shared.requests.support.status_notifications import StatusNotifications
 from shared.runtime.failpoints import failpoint
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage

@@ -9,6 +9,7 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError
 
+from garant.time import DAY
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
@@ -17,7 +18,6 @@ from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_expiry
 from shared.database import Clock, write_transaction
 from shared.security.certificate_watch import RUNBOOK, Expiry, list_expiring
-from shared.time import DAY
 
 log = structlog.get_logger()
 

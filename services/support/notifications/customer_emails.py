@@ -9,6 +9,10 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Row, func, select
 
+from garant.client.support.contacts import Contact, Recipient
+from garant.client.support.notifications import QueuedEmails
+from garant.email_address import InvalidAddress
+from garant.money import format_amount
 from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
@@ -19,14 +23,10 @@ from services.support.installation.profile.store import apply_profile
 from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails
-from shared.contracts.support.contacts import Contact, Recipient
-from shared.contracts.support.notifications import QueuedEmails
-from shared.contracts.support.requests.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail
 from shared.database import lock_name, upsert
 from shared.database.queues import is_due
 from shared.locales.locale import Locale
-from shared.money import format_amount
-from shared.user_input.email_address import InvalidAddress
+from shared.requests.support.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail
 
 log = structlog.get_logger()
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from sqlalchemy import ColumnElement, Connection, or_, select, update
 
+from garant.client.support.contacts import Recipient
+from garant.client.support.notifications import InvoiceEmailDelivery, InvoiceEmailState
 from services.support.email.sending.outbox import UNDELIVERED, get_email, queue_email
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_email
@@ -16,9 +18,7 @@ from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock
-from shared.contracts.support.contacts import Recipient
-from shared.contracts.support.notifications import InvoiceEmailDelivery, InvoiceEmailState
-from shared.contracts.support.requests.invoice_email import InvoiceEmail
+from shared.requests.support.invoice_email import InvoiceEmail
 
 _KINDS = ("invoice", "credit-note")
 

@@ -9,14 +9,14 @@ from hashlib import sha256
 
 from sqlalchemy import Connection, select, update
 
+from garant import events
+from garant.client.support.notifications import Kind, PendingNotification, State
+from garant.events.codec import encode
+from garant.time import SECOND, Instant
 from services.support.email.sending.outbox import cancel_emails
 from services.support.tables import PENDING, counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
-from shared import events
-from shared.contracts.support.notifications import Kind, PendingNotification, State
 from shared.database import Clock, insert_missing, upsert
-from shared.events.codec import encode
-from shared.time import SECOND, Instant
 
 _PLAIN = re.compile(r"[A-Za-z0-9._:-]{1,60}")
 _RESOLUTION = "/resolution"

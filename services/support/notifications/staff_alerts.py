@@ -8,6 +8,9 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
+from garant.client.support.contacts import Recipient
+from garant.client.support.notifications import AlertReceipt
+from garant.client.support.staff_alerts import IbanChanged, StaffAlert, UrgentTickets
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
@@ -17,9 +20,6 @@ from services.support.settings import SupportSettings
 from services.support.tables import staff, tickets
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_alert
-from shared.contracts.support.contacts import Recipient
-from shared.contracts.support.notifications import AlertReceipt
-from shared.contracts.support.staff_alerts import IbanChanged, StaffAlert, UrgentTickets
 from shared.database import Clock, lock_name
 
 log = structlog.get_logger()

@@ -12,6 +12,9 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, func, select
 
+from garant.client.support.contacts import Recipient
+from garant.client.support.notifications import NotificationState
+from garant.time import MINUTE, Instant, parse_instant
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import Email
 from services.support.email.writing.render_email import render_email
@@ -21,9 +24,9 @@ from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock
-from shared.contracts.support.contacts import Recipient
-from shared.contracts.support.notifications import NotificationState
-from shared.contracts.support.requests.status_notifications import (
+from shared.locales.durations import format_minutes_nowrap
+from shared.locales.locale import Language
+from shared.requests.support.status_notifications import (
     MAX_NAME_LENGTH,
     MAX_TEXT_LENGTH,
     About,
@@ -35,10 +38,7 @@ from shared.contracts.support.requests.status_notifications import (
     MaintenanceUpdate,
     StatusNotification,
 )
-from shared.locales.durations import format_minutes_nowrap
-from shared.locales.locale import Language
 from shared.runtime.failpoints import failpoint
-from shared.time import MINUTE, Instant, parse_instant
 
 log = structlog.get_logger()
 

@@ -9,6 +9,9 @@ from urllib.parse import quote
 
 from msgspec.structs import asdict
 
+from garant import events
+from garant.terms import Terms
+from garant.time import Instant
 from services.support.email.writing.translations import (
     email_locale,
     format_instant,
@@ -16,15 +19,12 @@ from services.support.email.writing.translations import (
     severity_names,
 )
 from services.support.notifications.terms_notices import CustomerPlan
-from shared import events
 from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language
-from shared.terms.model import Terms
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms, shown_version
 from shared.terms.wording.locale import terms_locale
 from shared.terms.wording.sections import Block, Table
-from shared.time import Instant
 
 _DAY = timedelta(days=1)
 

@@ -14,13 +14,13 @@ import msgspec
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, select
 
+from garant.events import TermsNoticeDue
+from garant.terms import BUILT_IN, Terms
 from services.support.notifications.pending_notifications import ObsoleteNotification
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import plan_on, read_plans
 from services.support.tables import PENDING, notifications, subscriptions, terms
 from shared.database import WriteWatch, read_transaction
-from shared.events import TermsNoticeDue
-from shared.terms.model import BUILT_IN, Terms
 
 _LOOK_EVERY_S = 1.0
 

@@ -10,6 +10,11 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, select
 
+from garant import events
+from garant.client.support.contacts import Recipient
+from garant.email_address import InvalidAddress
+from garant.events.codec import decode_emitted_event
+from garant.time import MINUTE, SECOND, Instant
 from services.support import metrics
 from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.sending.outbox import queue_email
@@ -25,16 +30,11 @@ from services.support.subscriptions.accepted_terms import accepted_terms, local_
 from services.support.subscriptions.plans import read_terms
 from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
 from services.support.tickets.apply_events import is_about_resolution
-from shared import events
 from shared.calendar import add_months, local_date, term_of
-from shared.contracts.support.contacts import Recipient
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.queues import rest_until_work, run_queue, select_due
-from shared.events.codec import decode_emitted_event
 from shared.locales.locale import Language
 from shared.runtime.failpoints import failpoint
-from shared.time import MINUTE, SECOND, Instant
-from shared.user_input.email_address import InvalidAddress
 
 log = structlog.get_logger()
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, func, select
 
+from garant.terms import BUILT_IN
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions, terms_records
-from shared.terms.model import BUILT_IN
 from shared.terms.store import read_accepted_terms
 from shared.terms.versions import TermsVersions
 

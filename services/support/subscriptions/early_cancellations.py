@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from sqlalchemy import Engine, select
 
+from garant.events import SubscriptionCancelled, SubscriptionStarted
 from services.support.subscriptions.store import apply_subscription_event
 from services.support.tables import subscriptions
 from shared.database import read_transaction, write_transaction
-from shared.events import SubscriptionCancelled, SubscriptionStarted
 from shared.kafka.earlier_events import read_earlier_events
 from shared.settings import KafkaSettings
 

@@ -7,9 +7,9 @@ from typing import Literal
 
 from sqlalchemy import ColumnElement, Connection, select
 
+from garant.terms import Terms
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import plan_changes, subscriptions
-from shared.terms.model import Terms
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 

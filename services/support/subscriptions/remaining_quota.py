@@ -9,11 +9,11 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Select, bindparam, case, func, select
 
+from garant.client.support.contacts import RemainingQuota
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised, plan_on, read_plans
 from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
-from shared.contracts.support.contacts import RemainingQuota
 
 _FULL = 1e9
 """The used share of a quota of nothing."""

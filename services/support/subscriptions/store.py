@@ -9,8 +9,8 @@ from typing import Any
 from msgspec import UNSET
 from sqlalchemy import Connection, select, update
 
+from garant import events
 from services.support.tables import plan_changes, quotas, subscriptions
-from shared import events
 from shared.database import insert_missing, upsert, upsert_all
 
 QuotaEvent = (

@@ -10,6 +10,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, func, select, update
 
+from garant.client.support.contacts import Recipient
+from garant.time import HOUR
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
 from services.support.email.writing.translations import format_instant, severity_keywords, severity_names
@@ -23,8 +25,6 @@ from services.support.tickets.people.participants import read_participants
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
 from shared.clock import Clock
-from shared.contracts.support.contacts import Recipient
-from shared.time import HOUR
 
 _PURPOSES = ("acknowledgement", "uncovered")
 _HEADERS = (("Auto-Submitted", "auto-replied"), ("X-Auto-Response-Suppress", "All"))

@@ -6,12 +6,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
 
+from garant import events
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
-from shared import events
 from shared.database import Clock
 
 ResolutionEvent = (

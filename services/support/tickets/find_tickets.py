@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from sqlalchemy import ColumnElement, Connection, and_, func, or_, select, tuple_
 
+from garant.client.support.tickets import Ticket, TicketCounts
 from services.support.tables import messages, ticket_words, tickets
 from services.support.tickets.full_text import has_words
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.ticket_queries import ticket_at
-from shared.contracts.support.requests.tickets import TicketFilter
-from shared.contracts.support.tickets import Ticket, TicketCounts
+from shared.requests.support.tickets import TicketFilter
 
 _c = tickets.c
 _OPEN = _c.status == "open"

@@ -10,6 +10,10 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
 
+from garant import events
+from garant.errors import Conflict, InvalidRequest
+from garant.events.codec import decode_event
+from garant.time import Instant
 from services.support.contacts.contacts import list_contacts
 from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
@@ -38,11 +42,7 @@ from services.support.tickets.ticket_events import (
     opening_email,
     record_event,
 )
-from shared import events
 from shared.clock import Clock
-from shared.errors import Conflict, InvalidRequest
-from shared.events.codec import decode_event
-from shared.time import Instant
 
 _ASSIGNMENT = ("assignee", "assigned_at", "assigned_by")
 

@@ -8,15 +8,15 @@ from collections.abc import Sequence
 from fastapi import Response
 from sqlalchemy import Connection, func, insert, select
 
+from garant.client.support.inbox import Attachment
+from garant.client.support.tickets import Note
+from garant.errors import Conflict, NotFound
 from services.support.email.reading.attachments import make_download
 from services.support.email.writing.compose_email import AttachedFile, media_type
 from services.support.tables import note_attachments, notes
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.ticket_events import lock_ticket
-from shared.contracts.support.inbox import Attachment
-from shared.contracts.support.tickets import Note
 from shared.database import insert_missing
-from shared.errors import Conflict, NotFound
 
 _files = note_attachments.c
 

@@ -7,6 +7,8 @@ from hashlib import sha256
 
 from sqlalchemy import Connection, select
 
+from garant.client.support.contacts import Recipient
+from garant.errors import Conflict, InvalidRequest
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_reply
 from services.support.installation.profile.store import apply_profile
@@ -18,8 +20,6 @@ from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import get_ticket, lock_ticket
 from shared.clock import Clock
-from shared.contracts.support.contacts import Recipient
-from shared.errors import Conflict, InvalidRequest
 
 _PURPOSE = "reply"
 

@@ -9,14 +9,14 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
+from garant.client.support.contacts import Contact
+from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.contacts import get_contact
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import subscriptions
 from shared.calendar import local_date
-from shared.contracts.support.contacts import Contact
-from shared.errors import InvalidRequest, NotFound
 
 UNKNOWN_ACCOUNT = "unknown"
 """The account of a ticket whose requester belongs to none: it is accepted, and uncovered."""

@@ -13,6 +13,7 @@ from pathlib import Path
 import structlog
 from sqlalchemy import Connection, Engine, select
 
+from garant.events import TicketClosed, TicketEvent, TicketOpened, TicketReopened, TicketWithdrawn
 from services.support.installation.backups.review import DUMPED_AT, note_for_review, start_review
 from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions, tickets
@@ -33,7 +34,6 @@ from shared.database.outbox_restore import (
     store_event,
     take_lost_events,
 )
-from shared.events import TicketClosed, TicketEvent, TicketOpened, TicketReopened, TicketWithdrawn
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()

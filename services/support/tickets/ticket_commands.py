@@ -7,6 +7,10 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
 
+from garant import events
+from garant.client.author import current_author
+from garant.errors import InvalidRequest
+from garant.time import Instant
 from services.support.tables import outgoing_emails, staff, tickets, work_entries
 from services.support.tickets.ticket_events import (
     event_with_key,
@@ -14,11 +18,7 @@ from services.support.tickets.ticket_events import (
     note_customer_message,
     record_event,
 )
-from shared import events
 from shared.clock import Clock
-from shared.errors import InvalidRequest
-from shared.time import Instant
-from shared.web.author import current_author
 
 
 def record_response(

@@ -11,6 +11,8 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
+from garant.client.support.contacts import Recipient
+from garant.email_address import InvalidAddress
 from services.support.email.reading.threads import link_message, reply_subject
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
@@ -22,8 +24,6 @@ from services.support.tickets.people.participants import read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
-from shared.contracts.support.contacts import Recipient
-from shared.user_input.email_address import InvalidAddress
 
 _MOST_REFERENCES = 20
 _MESSAGE_ID_LENGTH = 250

@@ -12,14 +12,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, insert, select, update
 
+from garant import events
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events.codec import decode_event
+from garant.time import MINUTE, Instant
 from services.support.subscriptions.plans import closing_time_matters
 from services.support.tables import EVENT_OUTBOX, messages, notes, ticket_events, tickets, work_entries
 from services.support.tickets.requester import Requester
-from shared import events
 from shared.database import Clock, insert_missing, lock_name, next_number
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events.codec import decode_event
-from shared.time import MINUTE, Instant
 
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
 """How far ahead of ours the clock of a caller may be."""

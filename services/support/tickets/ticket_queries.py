@@ -6,6 +6,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from garant.client.support.contacts import RemainingQuota
+from garant.client.support.tickets import ResolutionStatus, SlaStatus, Ticket, TicketDetails
 from services.support.email.reading.received_emails import with_files
 from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
@@ -16,8 +18,6 @@ from services.support.tickets.notes import list_notes
 from services.support.tickets.people.participants import read_participants
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.viewers import list_viewers
-from shared.contracts.support.contacts import RemainingQuota
-from shared.contracts.support.tickets import ResolutionStatus, SlaStatus, Ticket, TicketDetails
 
 
 def read_ticket(connection: Connection, ticket: str, now: int) -> Ticket:

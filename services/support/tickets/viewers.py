@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, delete, select
 
+from garant.client.support.tickets import Viewer
+from garant.time import SECOND
 from services.support.tables import viewers
-from shared.contracts.support.tickets import Viewer
 from shared.database import upsert
-from shared.time import SECOND
 
 _GONE_AFTER_MS = 15 * SECOND
 """Open pages report every 5 seconds."""

@@ -17,6 +17,8 @@ from typing import Any
 import structlog
 from sqlalchemy import Engine, Row, func, select
 
+from garant.terms import BUILT_IN_VERSION, Terms
+from garant.time import MINUTE
 from services.support import metrics
 from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
@@ -27,9 +29,7 @@ from services.support.tickets.apply_events import drop_deadline
 from services.support.tickets.ticket_events import lock_ticket
 from shared.calendar import day_start, local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction
-from shared.terms.model import BUILT_IN_VERSION, Terms
 from shared.terms.versions import TermsVersions
-from shared.time import MINUTE
 
 log = structlog.get_logger()
 

@@ -7,6 +7,10 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, case, func, or_, select
 
+from garant.client.support.outbox import ListedEmail
+from garant.client.support.ticket_groups import group_tickets
+from garant.client.support.worklist import OpenTickets, TicketGroup, UnclassifiedWork, Worklist
+from garant.time import MINUTE
 from services.support.email.sending.outbox import UNDELIVERED
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised
@@ -14,10 +18,6 @@ from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
 from services.support.tickets.ticket_queries import TicketRow, ticket_at
 from shared.calendar import local_date
-from shared.contracts.support.outbox import ListedEmail
-from shared.contracts.support.ticket_groups import group_tickets
-from shared.contracts.support.worklist import OpenTickets, TicketGroup, UnclassifiedWork, Worklist
-from shared.time import MINUTE
 
 LIST_LENGTH = 200
 """How many of each kind are listed; the counts beside them are of all."""

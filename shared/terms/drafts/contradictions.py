@@ -9,13 +9,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shared.calendar import list_zones
-from shared.events import TermsPublishedV2, TermsPublishedV3, terms_event
-from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
-from shared.terms.drafts.zones import suggest_zone
-from shared.terms.fields import kinds
-from shared.terms.fields.lookup import fields_of
-from shared.terms.model import (
+from garant.events import TermsPublishedV2, TermsPublishedV3, terms_event
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_SUPPORT,
     NEXT_BUSINESS_DAY,
@@ -27,9 +22,15 @@ from shared.terms.model import (
     minutes_of_allowance,
     weekly_minutes,
 )
+from garant.text import clean_text
+from shared.calendar import list_zones
+from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
+from shared.terms.drafts.zones import suggest_zone
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import fields_of
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 from shared.user_input.unknown_keys import KeyPath
-from shared.user_input.words import clean_text, fold_text
+from shared.user_input.words import fold_text
 
 
 def find_contradictions(terms: Terms) -> list[Finding]:

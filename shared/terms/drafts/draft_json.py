@@ -10,12 +10,12 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
-from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from garant.events import TermsPublished, TermsPublishedV2, terms_event
+from garant.terms import Plan, Terms
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms.drafts.findings import Finding, find_model_check
 from shared.terms.drafts.not_covered import explain_key, explain_value
 from shared.terms.drafts.shorthand import expand_shorthand
-from shared.terms.model import Plan, Terms
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.yaml_document import format_path
 

@@ -10,20 +10,10 @@ from __future__ import annotations
 from decimal import Decimal
 from fractions import Fraction
 
-from shared.money import round_half_up
+from garant.money import round_half_up
+from garant.terms import Cap, CreditTerms, Exact, OutageTerms, PerDay, Share, StartedDay, Tier, UptimeTerms
+from garant.time import DAY, MINUTE
 from shared.terms import rules as promise_rules
-from shared.terms.model import (
-    Cap,
-    CreditTerms,
-    Exact,
-    OutageTerms,
-    PerDay,
-    Share,
-    StartedDay,
-    Tier,
-    UptimeTerms,
-)
-from shared.time import DAY, MINUTE
 
 PRICE = 3_000
 """Of a month, so that the daily rate is 100."""

@@ -10,8 +10,8 @@ from typing import Any
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
+from garant.terms import Terms
 from shared.terms.drafts.quota_currency import QUOTA_WARNING
-from shared.terms.model import Terms
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 

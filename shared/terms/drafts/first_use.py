@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import asdict
 
-from shared.events.terms_forms import first_form
+from garant.events.terms_forms import first_form
+from garant.terms import Terms
 from shared.terms.drafts.findings import Finding, find_in_all_plans
-from shared.terms.model import Terms
 
 
 def find_first_uses(terms: Terms, earlier: Sequence[Terms]) -> list[Finding]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from garant.terms import CreditTerms, Maintenance, SupportTerms, Terms, UptimeTerms
 from shared.terms.fields.lookup import field_at
-from shared.terms.model import CreditTerms, Maintenance, SupportTerms, Terms, UptimeTerms
 from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.words import fold_text, nearest
 

@@ -9,22 +9,18 @@ from typing import Any
 import msgspec
 from msgspec import UNSET, Struct, structs
 
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.reading import read
-from shared.contracts.status.terms import (
-    CHECK_TERMS,
-    LIST_TERMS,
-    TermsResponse,
-)
-from shared.contracts.support.contacts import LIST_CONTACTS
-from shared.errors import OperatorError
-from shared.events import TermsPublished
+from garant.client import RequestRefused, ServiceClient
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
+from garant.client.reading import read
+from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, TermsResponse
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.errors import OperatorError
+from garant.events import TermsPublished
+from garant.terms import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import fields_along, fields_of
-from shared.terms.model import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms.versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 import holidays
 from holidays.registry import COUNTRIES
 
-from shared.terms.model import WEEKDAYS, HolidayHours, Week
+from garant.terms import WEEKDAYS, HolidayHours, Week
 from shared.user_input.countries import country_names, read_country
 from shared.user_input.dates import read_year_range
 from shared.user_input.errors import AmbiguousValue, UnreadableValue

@@ -10,11 +10,11 @@ from typing import Any
 
 from msgspec import Struct
 
-from shared.choices import TERM_MONTHS
-from shared.contracts.billing.subscriptions import GET_QUOTA_MISMATCH, QuotaMismatchResponse
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.money import UNITS_PER_EURO
-from shared.terms.model import QuotaTerms
+from garant.choices import TERM_MONTHS
+from garant.client import RequestRefused, ServiceClient
+from garant.client.billing.subscriptions import GET_QUOTA_MISMATCH, QuotaMismatchResponse
+from garant.money import UNITS_PER_EURO
+from garant.terms import QuotaTerms
 
 _MIN_EUROS, _MAX_EUROS = 200, 50_000
 """The annual fee for an hour of support is plausible between these."""

@@ -6,8 +6,8 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
-from shared.money import UNITS_PER_EURO
-from shared.terms.model import (
+from garant.money import UNITS_PER_EURO
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_SUPPORT,
     BUILT_IN_UPTIME,

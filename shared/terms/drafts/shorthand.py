@@ -8,9 +8,9 @@ from __future__ import annotations
 from itertools import islice
 from typing import Any
 
+from garant.terms import BUILT_IN_QUOTA, Plan
 from shared.terms.drafts.findings import Finding
 from shared.terms.fields.lookup import TermsField, field_at, fields_of
-from shared.terms.model import BUILT_IN_QUOTA, Plan
 from shared.user_input.unknown_keys import KeyPath
 
 BASE = "base"

@@ -12,16 +12,16 @@ from typing import Any
 import msgspec
 import yaml
 
-from shared.events import TermsPublished, TermsPublishedV2
+from garant.events import TermsPublished, TermsPublishedV2
+from garant.terms import HolidayHours, Plan
+from garant.text import clean_text
 from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.shorthand import BASE, use_shorthand
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
-from shared.terms.model import HolidayHours, Plan
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import Holiday, date_and_hours, format_holiday, read_holiday
 from shared.user_input.terms_values import format_hours, read_business_hours
-from shared.user_input.words import clean_text
 
 _PLAIN = re.compile(r"[A-Za-z0-9][A-Za-z0-9./+-]*(?:[ _][A-Za-z][A-Za-z0-9./+-]*)*")
 _AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}

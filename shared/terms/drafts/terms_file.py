@@ -12,7 +12,8 @@ import msgspec
 import yaml
 from msgspec import UNSET, Struct
 
-from shared.events import TermsPublished, TermsPublishedV3
+from garant.events import TermsPublished, TermsPublishedV3
+from garant.terms import CreditTerms, HolidayHours, Interval, Plan, PlanName, SupportTerms, Tiers
 from shared.terms.drafts.contradictions import allowance_rows, find_contradictions, find_field_contradictions
 from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.findings import find_model_check
@@ -21,15 +22,6 @@ from shared.terms.drafts.shorthand import expand_shorthand
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import NOTHING
 from shared.terms.fields.lookup import TermsField, fields_of
-from shared.terms.model import (
-    CreditTerms,
-    HolidayHours,
-    Interval,
-    Plan,
-    PlanName,
-    SupportTerms,
-    Tiers,
-)
 from shared.user_input import terms_values as values
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue

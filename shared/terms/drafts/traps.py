@@ -12,15 +12,9 @@ from itertools import pairwise
 from msgspec import UNSET, to_builtins
 from msgspec.structs import asdict, replace
 
-from shared import calendar
-from shared.contracts.billing.subscriptions import SubscriptionResponse
-from shared.contracts.reading import takes_json
-from shared.terms.drafts import example_credits as example
-from shared.terms.drafts.contradictions import allowance_rows, day_lengths, find_same_thresholds, is_shorter
-from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
-from shared.terms.drafts.first_use import find_first_uses
-from shared.terms.drafts.quota_currency import find_quota_mismatch
-from shared.terms.model import (
+from garant.client.billing.subscriptions import SubscriptionResponse
+from garant.client.reading import takes_json
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_UPTIME,
     Allowances,
@@ -34,7 +28,13 @@ from shared.terms.model import (
     UptimeTerms,
     minutes_of_allowance,
 )
-from shared.time import HOUR, MINUTE
+from garant.time import HOUR, MINUTE
+from shared import calendar
+from shared.terms.drafts import example_credits as example
+from shared.terms.drafts.contradictions import allowance_rows, day_lengths, find_same_thresholds, is_shorter
+from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
+from shared.terms.drafts.first_use import find_first_uses
+from shared.terms.drafts.quota_currency import find_quota_mismatch
 from shared.user_input.holiday_lines import date_and_hours
 from shared.user_input.unknown_keys import KeyPath
 

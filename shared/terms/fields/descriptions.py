@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from shared.events import TermsPublished
-from shared.terms import model
+from garant import terms as model
+from garant.events import TermsPublished
 from shared.terms.fields import kinds
 
 if TYPE_CHECKING:

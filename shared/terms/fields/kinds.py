@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from shared.terms.model import (
+from garant.terms import (
     NEXT_BUSINESS_DAY,
     Cap,
     Claim,

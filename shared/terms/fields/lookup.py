@@ -9,9 +9,9 @@ from typing import Any
 
 from msgspec import NODEFAULT, Meta, Struct, structs
 
+from garant.terms import Bounds, Terms, unpack_type
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import DESCRIPTIONS, Description
-from shared.terms.model import Bounds, Terms, unpack_type
 from shared.user_input.words import read_choice
 
 
@@ -60,7 +60,7 @@ class TermsField(Description, frozen=True, kw_only=True):
                 return one
             if isinstance(one, Meta) and one.le is not None:
                 return Bounds(int(one.ge or 0), int(one.le))
-        raise LookupError(f"{self.key} has no bounds; give it some in shared/terms/model.py")
+        raise LookupError(f"{self.key} has no bounds; give it some in garant/terms.py")
 
     @property
     def max_length(self) -> int:

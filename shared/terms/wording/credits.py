@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from shared.terms.model import (
+from garant.terms import (
     Cap,
     CreditTerms,
     Exact,
@@ -17,10 +17,10 @@ from shared.terms.model import (
     Tiers,
     UptimeTerms,
 )
+from garant.time import MINUTE
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Paragraph, Table
-from shared.time import MINUTE
 
 
 def has_credit(uptime: UptimeTerms) -> bool:

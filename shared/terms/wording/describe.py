@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterable
 from datetime import date
 
+from garant.terms import Terms
 from shared.locales.locale import Language
-from shared.terms.model import Terms
 from shared.terms.rules import pays_even_if_met
 from shared.terms.wording import credits, support, uptime
 from shared.terms.wording.locale import terms_locale

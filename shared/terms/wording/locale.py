@@ -7,9 +7,9 @@ from decimal import Decimal
 from functools import cache
 from itertools import groupby
 
+from garant.terms import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Week
 from shared.locales.durations import nowrap
 from shared.locales.locale import Language, Locale, plural_form, read_translations
-from shared.terms.model import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Week
 from shared.terms.wording.sections import Paragraph, Table
 
 

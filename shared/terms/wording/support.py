@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import date
 from itertools import groupby
 
-from shared.terms.model import NEXT_BUSINESS_DAY, FirstResponseTerms, HolidayHours, QuotaTerms, SupportTerms
+from garant.terms import NEXT_BUSINESS_DAY, FirstResponseTerms, HolidayHours, QuotaTerms, SupportTerms
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Table

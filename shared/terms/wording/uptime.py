@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from shared.terms.model import BUILT_IN, Maintenance, UptimeTerms
+from garant.terms import BUILT_IN, Maintenance, UptimeTerms
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block

@@ -9,6 +9,7 @@ from itertools import compress, count, islice, pairwise
 
 from msgspec import Struct
 
+from garant.text import clean_text
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import ExactNumber, MergedNumber, is_number
 from shared.user_input.sheets.csv_rows import MAX_TITLE_ROWS, find_header, iterate_rows, split_lines
@@ -16,7 +17,7 @@ from shared.user_input.sheets.headers import Column, KnownColumns
 from shared.user_input.sheets.spreadsheet_output import from_text_cell
 from shared.user_input.sheets.work_budget import WorkBudget
 from shared.user_input.text_files import TextUnreadable, decode_text
-from shared.user_input.words import clean_text, fold_text, nearest, plain_text
+from shared.user_input.words import fold_text, nearest, plain_text
 
 __all__ = ["MAX_TABLE_BYTES", "Row", "Table", "TableUnreadable", "read_table"]
 

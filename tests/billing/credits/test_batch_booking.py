@@ -13,6 +13,9 @@ from aiokafka.errors import RequestTimedOutError
 from msgspec.structs import replace
 from sqlalchemy import select
 
+from garant.events.codec import encode
+from garant.money import Amount
+from garant.time import DAY
 from services.billing.credits.holds.release import release_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits
@@ -33,16 +36,13 @@ from services.billing.tables import (
     quarantine,
     releases,
 )
-from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import event_outbox, write_transaction
 from shared.database.consumer_offsets import read_offsets
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import append_records, partition_of
 from shared.kafka.publish import send_record
-from shared.money import Amount
+from shared.requests.billing.imports import ImportRow
 from shared.runtime.service_runner import KafkaConnection
-from shared.time import DAY
 from shared.topics import BILLING_CREDITS
 from tests.billing.helper import ON_BOTH, Billing, billing_database, credit, month_closed
 from tests.billing.restores import Restorable

@@ -9,12 +9,12 @@ from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
 
+from garant.errors import NotFound
+from garant.events import terms_event
+from garant.terms import BUILT_IN, Claim, CreditTerms
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.portal_api import portal_routes
 from services.billing.subscriptions.quota_warnings import list_warnings, store_warning
-from shared.errors import NotFound
-from shared.events import terms_event
-from shared.terms.model import BUILT_IN, Claim, CreditTerms
 from tests.billing.credits.test_unmeasured_credits import CREDIT, consume
 from tests.billing.helper import ON_BOTH, RULES, lines, quota_warning
 from tests.billing.statement_services import statement_services

@@ -10,6 +10,9 @@ import pytest
 
 from cli.audit.checks.billing_credits import compare_billing_credits
 from cli.outages.credit_report import print_credits
+from garant.errors import InvalidRequest, NotFound
+from garant.terms import Claim, CreditTerms, Plan
+from garant.time import DAY
 from services.billing import metrics
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.api.limit_preview import limit_preview_routes
@@ -20,9 +23,6 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.transfers.jobs import plan_transfers
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import CreditChange, CreditPreview, preview_partition
-from shared.errors import InvalidRequest, NotFound
-from shared.terms.model import Claim, CreditTerms, Plan
-from shared.time import DAY
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
 from tests.billing.released_database import upgraded_billing
 from tests.billing.restores import Restorable

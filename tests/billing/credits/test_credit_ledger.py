@@ -6,13 +6,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from garant.errors import NotFound
+from garant.events import Credit
+from garant.events.codec import Undecodable, decode_credit, encode
+from garant.money import Amount
 from services.billing.credits.ledger import book_credit
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from shared.database import write_transaction
-from shared.errors import NotFound
-from shared.events import Credit
-from shared.events.codec import Undecodable, decode_credit, encode
-from shared.money import Amount
 from tests.billing.helper import CREDIT, ON_BOTH, Billing, credit
 
 

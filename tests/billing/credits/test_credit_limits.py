@@ -11,23 +11,18 @@ import pytest
 from sqlalchemy import Engine, text
 from sqlalchemy.exc import DBAPIError
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import Credit
+from garant.money import Amount
 from services.billing.credits import ledger as credit_ledger
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import lock_bookings, read_entries
-from services.billing.credits.limits import (
-    CreditLimits,
-    GrantedToday,
-    check_limits,
-    parse_limit,
-)
+from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits, parse_limit
 from services.billing.invoices.store import list_invoices, read_invoice
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
 from shared.database import open_engine, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import Credit
-from shared.money import Amount
 from shared.settings import SettingsInvalid
 from tests.billing.helper import (
     CREDIT,

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
+from garant.money import parse_amount
 from services.billing.credits.limits import CreditLimits
-from shared.money import parse_amount
 from tests.billing.helper import ON_BOTH, Billing, credit
 
 LOW = CreditLimits(parse_amount("50.00"), parse_amount("1000.00"), "Europe/Zurich")

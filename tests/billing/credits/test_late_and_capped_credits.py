@@ -9,12 +9,12 @@ import pytest
 from msgspec.structs import replace
 
 from cli.audit.checks.billing_credits import _compare_approvals
+from garant.errors import InvalidRequest
+from garant.events.codec import decode_emitted_event
+from garant.terms import Cap, Claim, CreditTerms, LateCredit, RepeatedMisses
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.documents.pdf import render_factur_x
-from shared.errors import InvalidRequest
-from shared.events.codec import decode_emitted_event
 from shared.terms.credit_periods import split_credit_id
-from shared.terms.model import Cap, Claim, CreditTerms, LateCredit, RepeatedMisses
 from tests.billing.credits.test_unmeasured_credits import CREDIT, TIERS, TWO_HOURS, consume
 from tests.billing.helper import ON_BOTH, lines
 from tests.billing.released_database import upgraded_billing

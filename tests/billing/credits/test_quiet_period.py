@@ -6,6 +6,8 @@ import pytest
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
 
+from garant.terms import LateCredit
+from garant.time import DAY, HOUR, MINUTE, parse_instant
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.quiet_period import find_quiet_periods
@@ -15,8 +17,6 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
-from shared.terms.model import LateCredit
-from shared.time import DAY, HOUR, MINUTE, parse_instant
 from tests.billing.credits.test_unmeasured_credits import consume
 from tests.billing.credits.test_write_offs import LOST
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from msgspec import structs
 
+from garant.events import QuarterFigures
+from garant.time import HOUR
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.invoices.store import read_document
-from shared.events import QuarterFigures
-from shared.time import HOUR
 from tests.billing.helper import credit, month_closed
 from tests.billing.seller import issue_credit_note, move_to, rules_with_seller
 

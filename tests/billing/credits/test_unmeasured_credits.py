@@ -7,10 +7,10 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
+from garant.terms import Cap, CreditTerms, Exact, Maintenance, PerDay
 from services.billing.credits.holds.release import release_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
-from shared.terms.model import Cap, CreditTerms, Exact, Maintenance, PerDay
 from tests.billing.helper import ON_BOTH, RULES, lines
 from tests.billing.restores import Restorable
 from tests.billing.transfers.test_credits_only import approved

@@ -13,6 +13,11 @@ from typing import get_args
 import pytest
 
 from cli.audit.checks.billing_credits import compare_billing_credits
+from garant.choices import CreditStatus
+from garant.errors import InvalidRequest
+from garant.events import CreditSettled
+from garant.money import format_amount, parse_amount
+from garant.time import DAY
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
@@ -22,11 +27,6 @@ from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.runtime.change_cache import ChangeCache
-from shared.choices import CreditStatus
-from shared.errors import InvalidRequest
-from shared.events import CreditSettled
-from shared.money import format_amount, parse_amount
-from shared.time import DAY
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller

@@ -2,11 +2,11 @@
 
 import pytest
 
+from garant.client import BILLING, RequestRefused
+from garant.client.billing.customers import Customer
 from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
 from services.billing.invoices.documents.qr_bill import Address, fit_address
 from services.billing.invoices.store import read_document
-from shared.contracts.billing.customers import Customer
-from shared.contracts.client import BILLING, RequestRefused
 from tests.billing.customer_imports import SOLD, codes, open_vendor
 from tests.billing.invoices.test_invoice_documents import scan_qr_code, text_of
 from tests.billing.seller import move_to

@@ -2,8 +2,8 @@
 
 import pytest
 
+from garant.client import BILLING
 from services.billing.subscriptions.currencies import choose_currency
-from shared.contracts.client import BILLING
 from tests.billing.customer_imports import SOLD, open_vendor
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.seller import rules_with_seller

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec import structs
 
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
 from services.billing.customers.parties import InvoiceBlocked, check_taxable
 from services.billing.invoices.documents.document import cancel_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from tests.billing.customers.test_stored_seller import IBAN, REQUIRED, blocked, client, issue
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of

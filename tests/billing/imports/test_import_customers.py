@@ -8,13 +8,13 @@ import json
 import openpyxl
 import pytest
 
+from garant.client import BILLING, SUPPORT, RequestRefused, ServiceAway, ServiceClient
+from garant.time import MINUTE
 from services.billing.imports.contact_handovers import hand_over_next
 from services.billing.restore.invoices import hold_subscription
-from shared.contracts.client import BILLING, SUPPORT, RequestRefused, ServiceAway, ServiceClient
-from shared.contracts.support.client import SupportClient
 from shared.customer_import.run_import import PreviewOutdated
 from shared.database import write_transaction
-from shared.time import MINUTE
+from shared.web.support_client import SupportClient
 from tests.billing.customer_imports import ADDRESS, MUSTER, SERVICES, SOLD, codes, open_vendor
 from tests.billing.helper import ON_BOTH
 from tests.commands.helper import TOKEN, garant, garant_json, run

@@ -10,18 +10,18 @@ from itertools import takewhile
 import pytest
 from sqlalchemy import insert, select
 
+from garant.client import BILLING, SUPPORT, RequestRefused
+from garant.events import TargetStateChanged, TicketOpened, WorkLogged
+from garant.money import format_amount
+from garant.time import parse_instant
 from services.billing.invoices.schedule import HELD
 from services.billing.restore.invoices import ask_for_confirmation, hold_subscription, is_restore_unconfirmed
 from services.billing.subscriptions.state import fold_events
 from services.billing.tables import invoice_emails
 from services.sla.audit.credit_preview import preview_partition
 from services.support.tables import notifications
-from shared.contracts.client import BILLING, SUPPORT, RequestRefused
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.database import write_transaction
-from shared.events import TargetStateChanged, TicketOpened, WorkLogged
-from shared.money import format_amount
-from shared.time import parse_instant
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, codes, open_vendor
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month

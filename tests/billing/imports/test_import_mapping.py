@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from shared.contracts.client import BILLING, RequestRefused
+from garant.client import BILLING, RequestRefused
 from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
 from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
 from tests.billing.customer_imports import SOLD, codes, open_vendor

@@ -4,9 +4,9 @@ from datetime import date
 
 import pytest
 
-from shared.contracts.client import BILLING
+from garant.client import BILLING
+from garant.terms import BUILT_IN
 from shared.customer_import.report import Change
-from shared.terms.model import BUILT_IN
 from tests.billing.customer_imports import SOLD, codes, open_vendor
 from tests.plans import with_plans
 from tests.stored_terms import store_terms

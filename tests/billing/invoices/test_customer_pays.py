@@ -21,6 +21,10 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from msgspec import structs
 
+from garant.errors import InvalidRequest
+from garant.events import CreditSettled
+from garant.money import Amount, format_amount, parse_amount
+from garant.time import HOUR
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.invoices.issue import issue_final_invoice
@@ -31,10 +35,6 @@ from services.billing.restore.invoices import confirm_restore
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from shared.database import write_transaction
-from shared.errors import InvalidRequest
-from shared.events import CreditSettled
-from shared.money import Amount, format_amount, parse_amount
-from shared.time import HOUR
 from tests.billing.helper import RULES, billing_database, credit, started
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.restores import Restorable

@@ -9,6 +9,9 @@ import pytest
 from fastapi.testclient import TestClient
 from msgspec import structs
 
+from garant.errors import Conflict, InvalidRequest
+from garant.money import format_amount
+from garant.time import parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
@@ -19,9 +22,6 @@ from services.billing.invoices.price_waivers import list_waivers
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import read_document, read_invoice
 from services.support.email.writing.render_email import render_email
-from shared.errors import Conflict, InvalidRequest
-from shared.money import format_amount
-from shared.time import parse_instant
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit, lines
 from tests.billing.invoices.test_invoice_documents import scan_qr_code, text_of
 from tests.billing.seller import close_month, issue_credit_note, move_to, rules_with_seller, taxed

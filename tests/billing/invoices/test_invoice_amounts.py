@@ -7,12 +7,12 @@ from random import Random
 
 from msgspec.structs import replace
 
+from garant.money import Amount
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.vat import NO_SWISS_VAT, sum_vat, total_with_vat
 from services.billing.deprecated import SWISS_VAT
 from services.billing.invoices.draft import InvoiceDraft, PriceChange, draft_invoice
 from shared.calendar import add_months
-from shared.money import Amount
 from tests.effort import tries
 
 INVOICES = 10_000

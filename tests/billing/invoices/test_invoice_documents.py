@@ -21,6 +21,10 @@ from pypdf import PdfReader
 from stdnum import iban, iso11649
 from stdnum.ch import esr
 
+from garant.client.billing.customers import Customer, check_vat_number
+from garant.client.support.profile import Brand
+from garant.errors import InvalidRequest
+from garant.money import Amount, format_amount
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
@@ -34,14 +38,10 @@ from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
 from services.billing.tables import BRANDS
 from services.support.tables import outgoing_emails
-from shared.contracts.billing.customers import Customer, check_vat_number
-from shared.contracts.support.client import SupportAway, SupportClient
-from shared.contracts.support.profile import Brand
 from shared.database import write_transaction
-from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES, Language
-from shared.money import Amount, format_amount
 from shared.user_input.yaml_text import ConfigurationInvalid
+from shared.web.support_client import SupportAway, SupportClient
 from tests.billing.helper import RULES, Billing, credit, month_closed
 from tests.billing.invoice_kinds import SELLER, write_long_names
 from tests.logos import BRAND

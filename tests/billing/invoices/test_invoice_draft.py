@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from garant.money import Amount
+from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances, find_unsettled
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice
-from shared.money import Amount
-from shared.time import Instant
 
 TERM = (date(2026, 1, 1), date(2027, 1, 1))
 

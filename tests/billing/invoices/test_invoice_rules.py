@@ -10,6 +10,9 @@ import yaml
 from msgspec import structs
 from stdnum.ch import esr
 
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.time import parse_instant
 from services.billing.customers.seller.store import store_seller
 from services.billing.invoices.documents.document import (
     address_of,
@@ -21,10 +24,7 @@ from services.billing.invoices.documents.document import (
 from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
 from services.billing.invoices.documents.qr_bill import make_reference, qr_code_text
 from services.billing.invoices.schedule import list_pending_invoices
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
 from shared.database import write_transaction
-from shared.time import parse_instant
 from tests.billing.customers.test_stored_seller import client
 from tests.billing.helper import RULES
 from tests.billing.invoice_kinds import SELLER

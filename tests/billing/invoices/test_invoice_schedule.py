@@ -6,6 +6,10 @@ from datetime import date
 
 import pytest
 
+from garant.errors import NotFound
+from garant.events import SubscriptionChanged
+from garant.events.codec import Undecodable, encode
+from garant.time import parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.invoices.schedule import PendingInvoice, list_pending_invoices
@@ -15,10 +19,6 @@ from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import positions
 from shared.database import write_transaction
 from shared.database.consumer_offsets import advance_offsets
-from shared.errors import NotFound
-from shared.events import SubscriptionChanged
-from shared.events.codec import Undecodable, encode
-from shared.time import parse_instant
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit, month_closed
 
 CREDITS = "sla.credits/0"

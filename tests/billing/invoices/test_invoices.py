@@ -7,15 +7,15 @@ from datetime import date
 
 import pytest
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.money import format_amount
+from garant.time import Instant
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.issue import issue_through
 from services.billing.invoices.preview import deductible_credits
 from services.billing.invoices.store import list_invoices, read_invoice
 from services.billing.subscriptions.store import read_subscription
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.money import format_amount
-from shared.time import Instant
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit, lines
 from tests.databases import SetClock
 

@@ -12,6 +12,8 @@ from sqlalchemy import delete
 from sqlalchemy.exc import DBAPIError
 
 from cli.commands.invoice import preview_invoice
+from garant.client.billing.customers import Customer
+from garant.money import Amount
 from services.billing.customers.parties import rates_for
 from services.billing.customers.store import find_parties
 from services.billing.invoices.credit_notes import preview_credit_note
@@ -29,8 +31,6 @@ from services.billing.invoices.emails import write_email
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import invoice_lines
-from shared.contracts.billing.customers import Customer
-from shared.money import Amount
 from tests.billing.helper import CREDIT, ON_BOTH, credit, lines
 from tests.billing.invoice_kinds import SELLER, write_every_kind
 from tests.billing.invoices.test_invoice_documents import text_of

@@ -13,11 +13,11 @@ from lxml import etree
 from msgspec import structs
 from pypdf import PdfReader
 
+from garant.errors import InvalidRequest
 from services.billing.customers.parties import read_seller
 from services.billing.invoices.documents.document import encode_document
 from services.billing.invoices.documents.factur_x_metadata import declare_factur_x
 from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
-from shared.errors import InvalidRequest
 from tests.billing.invoice_kinds import SELLER, write_every_kind
 
 _RENDER_MANY = """

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from shared.money import format_amount
+from garant.money import format_amount
 from tests.billing.helper import ON_BOTH, Billing, lines
 from tests.billing.seller import move_to, rules_with_seller
 

@@ -8,6 +8,7 @@ import pytest
 from msgspec import structs
 from sqlalchemy import delete
 
+from garant.time import HOUR
 from services.billing import metrics
 from services.billing.gauges import update_ledger_gauges
 from services.billing.invoices import undelivered as undelivered_invoices
@@ -18,9 +19,8 @@ from services.support.email.sending.bounces import Bounce
 from services.support.email.sending.smtp_client import Accepted, Refused
 from services.support.tables import outgoing_emails
 from services.support.tickets.worklist import read_undelivered
-from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
-from shared.time import HOUR
+from shared.web.support_client import SupportClient
 from tests.billing.helper import ON_BOTH, RULES
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import put

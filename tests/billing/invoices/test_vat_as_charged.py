@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from garant.money import format_amount
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.store import set_invoice_from
-from shared.money import format_amount
 from tests.billing.helper import ON_BOTH, Billing, credit
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import scan_qr_code

@@ -9,12 +9,12 @@ import pytest
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
+from garant.money import format_amount
 from services.billing.invoices.price_waivers import list_waivers
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.migrations.versions import v20261225_price_rises
 from services.billing.subscriptions.store import set_invoice_from
 from shared.database import write_transaction
-from shared.money import format_amount
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit, lines
 from tests.billing.released_database import upgraded_billing
 

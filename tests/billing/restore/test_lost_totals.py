@@ -6,6 +6,8 @@ import pytest
 from msgspec import structs
 
 from cli.audit.checks.invoice_totals import compare_invoice_totals
+from garant.errors import InvalidRequest
+from garant.money import Amount, format_amount, parse_amount
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.settlements import settle_credit
@@ -15,8 +17,6 @@ from services.billing.restore.lost_invoices import record_lost_invoice, record_l
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import EVENT_OUTBOX
-from shared.errors import InvalidRequest
-from shared.money import Amount, format_amount, parse_amount
 from tests.billing.helper import CREDIT, RULES, credit, lines
 from tests.billing.invoices.test_customer_pays import copy_of
 from tests.billing.restores import Restorable

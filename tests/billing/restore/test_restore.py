@@ -10,6 +10,11 @@ from fastapi.testclient import TestClient
 from msgspec import structs
 from sqlalchemy import select
 
+from garant.errors import Conflict, InvalidRequest
+from garant.events import CreditSettled
+from garant.events.codec import encode
+from garant.money import Amount, format_amount, parse_amount
+from garant.time import DAY, MINUTE
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.settlements import settle_credit
@@ -21,21 +26,8 @@ from services.billing.tables import BILLING_DATABASE, EVENT_OUTBOX, ledger_entri
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import list_deducted, list_transfers
 from shared.database import migrate, open_engine, wall_clock
-from shared.errors import Conflict, InvalidRequest
-from shared.events import CreditSettled
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import Record
-from shared.money import Amount, format_amount, parse_amount
-from shared.time import DAY, MINUTE
-from tests.billing.helper import (
-    CREDIT,
-    ON_BOTH,
-    RULES,
-    Billing,
-    billing_database,
-    credit,
-    lines,
-)
+from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, billing_database, credit, lines
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.upgrade.releases import unpack

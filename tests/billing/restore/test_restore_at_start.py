@@ -13,6 +13,9 @@ from msgspec.structs import replace
 
 from cli.archive.align_database import align_database
 from cli.local.ports import free_port
+from garant.events import SubscriptionChanged
+from garant.events.sla import QuarterFigures
+from garant.events.terms import terms_event
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.restore.hold import hold_invoicing
@@ -20,9 +23,6 @@ from services.billing.subscriptions.awaited_months import find_awaited_months
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import wall_clock
-from shared.events import SubscriptionChanged
-from shared.events.sla import QuarterFigures
-from shared.events.terms import terms_event
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, CREDITS, MONTHS, TERMS_EVENTS

@@ -7,11 +7,11 @@ from itertools import product
 import pytest
 from msgspec import structs
 
+from garant.money import format_amount, parse_amount
+from garant.time import HOUR, MINUTE
 from services.billing.restore.transfers import restore_transfers
 from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
-from shared.money import format_amount, parse_amount
-from shared.time import HOUR, MINUTE
 from tests.billing.helper import CREDIT, RULES, credit
 from tests.billing.restores import Restorable
 

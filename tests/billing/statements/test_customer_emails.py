@@ -9,6 +9,10 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import select, update
 
+from garant.client import send_request
+from garant.client.support.contacts import Contact
+from garant.events import CreditApproved
+from garant.time import MINUTE
 from services.billing import metrics
 from services.billing.app import serve
 from services.billing.credits.email_queue import queue_credits
@@ -20,11 +24,7 @@ from services.support.contacts.contacts import put_contact
 from services.support.notifications import customer_emails
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.erase_contact import erase_contact
-from shared.contracts.client import send_request
-from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
-from shared.events import CreditApproved
-from shared.time import MINUTE
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.released_database import upgraded_billing

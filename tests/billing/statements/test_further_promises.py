@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from shared.events import TicketClosed
-from shared.terms.model import Termination
+from garant.events import TicketClosed
+from garant.terms import Termination
 from tests.billing.credits.test_late_and_capped_credits import capped_terms, late
 from tests.billing.statement_services import statement_services
 from tests.billing.statements.test_statements import read

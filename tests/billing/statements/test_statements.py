@@ -5,16 +5,16 @@ import json
 import pytest
 from msgspec import structs
 
+from garant.client.support.profile import Brand
+from garant.money import parse_amount
 from services.billing.invoices.documents.printable import _characters
 from services.billing.invoices.documents.typesetting import typeset
 from services.billing.statements import pdf
 from services.billing.statements.sources import Sources
 from services.billing.statements.wording import statement_locale
 from services.billing.tables import BRANDS
-from shared.contracts.support.client import SupportClient
-from shared.contracts.support.profile import Brand
 from shared.locales.locale import LANGUAGES
-from shared.money import parse_amount
+from shared.web.support_client import SupportClient
 from tests.audit.test_evidence_check import check, evidence
 from tests.billing.customers.test_seller_abroad import BARE, client
 from tests.billing.helper import RULES, credit

@@ -9,6 +9,8 @@ import pytest
 from fastapi.testclient import TestClient
 
 from cli.audit.checks.stripe_prices import compare_with_stripe
+from garant.money import format_amount
+from garant.time import parse_instant
 from services.billing.api import build_api
 from services.billing.stripe_sync.apply import apply_next
 from services.billing.stripe_sync.jobs import sync_round
@@ -16,8 +18,6 @@ from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import stripe_subscriptions
 from services.billing.transfers.connectors.connector import SystemUnreachable
 from shared.database import upsert_all, write_transaction
-from shared.money import format_amount
-from shared.time import parse_instant
 from tests.billing.helper import RULES
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.stripe_books import Refusal

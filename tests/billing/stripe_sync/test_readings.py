@@ -2,8 +2,8 @@
 
 from datetime import date
 
+from garant.money import format_amount
 from services.billing.customers.store import read_customer
-from shared.money import format_amount
 from tests.billing.stripe_sync.conftest import seconds
 
 TIERS = [{"up_to": 5, "unit_amount": 10_00, "flat_amount": 3_00}, {"up_to": None, "unit_amount": 8_00}]

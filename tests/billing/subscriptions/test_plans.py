@@ -6,6 +6,10 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
+from garant.events import SubscriptionChanged
+from garant.events.codec import encode
+from garant.events.sla import QuarterFigures
+from garant.terms import BUILT_IN, Maintenance, Plan
 from services.billing.api import build_api
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.invoices.credit_notes import issue_credit_notes
@@ -15,11 +19,7 @@ from services.billing.subscriptions.published import store_published
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import BILLING_DATABASE
 from shared.database import migrate, open_engine
-from shared.events import SubscriptionChanged
-from shared.events.codec import encode
-from shared.events.sla import QuarterFigures
 from shared.kafka.blocking_reader import Record
-from shared.terms.model import BUILT_IN, Maintenance, Plan
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit, month_closed, started
 from tests.billing.seller import move_to, rules_with_seller
 from tests.billing.short_outage import publish_short_outage

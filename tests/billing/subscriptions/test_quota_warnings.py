@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from garant.events import JournalPosition, QuotaUsed
+from garant.events.codec import Undecodable, encode
 from services.billing.subscriptions.quota_warnings import decode_warning, list_warnings, store_warning
-from shared.events import JournalPosition, QuotaUsed
-from shared.events.codec import Undecodable, encode
 from tests.billing.helper import ON_BOTH, Billing, credit, quota_warning
 
 

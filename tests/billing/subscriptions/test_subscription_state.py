@@ -11,11 +11,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import UNSET
 
+from garant.errors import InvalidRequest
+from garant.events import SubscriptionCancelled, SubscriptionChanged
+from garant.money import format_amount, parse_amount, round_half_up
 from services.billing.invoices.price_settlement import price_difference
 from services.billing.subscriptions.state import apply_event, fold_events
-from shared.errors import InvalidRequest
-from shared.events import SubscriptionCancelled, SubscriptionChanged
-from shared.money import format_amount, parse_amount, round_half_up
 from tests.billing.helper import started
 
 

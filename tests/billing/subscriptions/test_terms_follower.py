@@ -7,14 +7,14 @@ import pytest
 from msgspec.structs import replace
 from structlog.testing import capture_logs
 
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_VERSION
 from services.billing.app import serve
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import BILLING_DATABASE, terms_records
 from shared.database import read_transaction
-from shared.events.terms import terms_event
 from shared.runtime.service_runner import KafkaConnection
 from shared.terms.follower import TermsFollower, catch_up_with_terms
-from shared.terms.model import BUILT_IN, BUILT_IN_VERSION
 from shared.topics import CREDITS, TERMS_EVENTS
 from tests.billing.helper import credit
 from tests.billing.service import Service, make_settings, wait_for

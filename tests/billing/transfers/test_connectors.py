@@ -21,6 +21,8 @@ from sqlalchemy import delete, text
 
 from cli.audit.checks.deductions import compare_deductions
 from cli.audit.checks.verification import WHAT_TO_DO
+from garant.money import parse_amount
+from garant.time import HOUR, Instant
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import Connector
@@ -29,8 +31,6 @@ from services.billing.transfers.connectors.webhook.connector import WebhookConne
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
-from shared.money import parse_amount
-from shared.time import HOUR, Instant
 from shared.web.webhook_signature import signed_headers
 from tests.billing.credits.test_quoted_figures import restate
 from tests.billing.customer_year import bill_year

@@ -14,15 +14,15 @@ import pytest
 from msgspec import structs
 from sqlalchemy import select
 
+from garant.errors import InvalidRequest
+from garant.events import BillingEvent, CreditApproved
+from garant.events.codec import decode_billing_event
+from garant.money import Amount, format_amount, parse_amount
 from services.billing.api import build_api
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_events
 from services.billing.transfers.jobs import plan_transfers
-from shared.errors import InvalidRequest
-from shared.events import BillingEvent, CreditApproved
-from shared.events.codec import decode_billing_event
-from shared.money import Amount, format_amount, parse_amount
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api

@@ -6,9 +6,9 @@ from datetime import date
 
 import pytest
 
+from garant.money import Amount
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
 from services.billing.transfers.connectors.csv_file.spreadsheet import parse_cell_amount
-from shared.money import Amount
 from tests.billing.helper import CREDIT, credit
 from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 

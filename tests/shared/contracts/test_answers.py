@@ -13,10 +13,10 @@ import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
 
-from shared.contracts.answer import Answer, Field, StringConstraints, model_validator
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.fields import Money, MoneyText, Time
-from shared.contracts.reading import IfMissing, read, takes_json
+from garant.client.answer import Answer, Field, StringConstraints, model_validator
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Money, MoneyText, Time
+from garant.client.reading import IfMissing, read, takes_json
 
 
 class Line(Answer):

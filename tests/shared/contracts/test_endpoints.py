@@ -15,8 +15,8 @@ from unittest.mock import MagicMock
 import pytest
 from fastapi.routing import iter_route_contexts
 
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.reading import find_reader
+from garant.client.endpoint import Endpoint
+from garant.client.reading import find_reader
 from shared.web.api import PORTAL_PREFIX
 from tests.shared.apis import APIS
 from tests.source_files import ROOT, module, read_product, sources
@@ -25,7 +25,7 @@ from tests.upgrade.surface import api_routes, gather
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 FOR_OUTSIDERS = {"POST /zammad"}
-IN_EVERY_SERVICE = ("shared/contracts/activity.py", "shared/contracts/batch.py")
+IN_EVERY_SERVICE = ("garant/client/activity.py", "garant/client/batch.py")
 ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "statement_routes")
 
 
@@ -50,7 +50,7 @@ def build_api(service):
 def find_endpoints(service):
     return {
         f"{module(path)}.{name}": value
-        for path in sources(f"shared/contracts/{service}", *IN_EVERY_SERVICE)
+        for path in sources(f"garant/client/{service}", *IN_EVERY_SERVICE)
         for name, value in vars(import_module(module(path))).items()
         if isinstance(value, Endpoint)
     }

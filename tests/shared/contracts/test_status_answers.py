@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from garant.client.sla import TargetStateResponse
+from garant.client.status.alerts import GET_ALERT
+from garant.client.support.staff_alerts import TargetsChanged
 from services.sla.app import target_states
-from shared.contracts.sla import TargetStateResponse
-from shared.contracts.status.alerts import GET_ALERT
-from shared.contracts.support.staff_alerts import TargetsChanged
 
 
 def test_an_alerts_subject_is_read_as_the_kind_that_its_type_names():

@@ -10,13 +10,13 @@ import pytest
 from sqlalchemy import Engine, insert
 
 from cli.archive.align_database import align_database
+from garant.events.codec import encode
+from garant.time import DAY, Instant
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import EVENT_OUTBOX, counters
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
-from shared.events.codec import encode
 from shared.settings import KafkaSettings
-from shared.time import DAY, Instant
 from shared.topics import SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import billing_database, started
 from tests.ordered_producer import ordered_producer

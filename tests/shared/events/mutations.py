@@ -10,8 +10,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
 from shared.events.codec import encode_entry, line_as_entry, type_of
 from shared.time import DAY, format_instant
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shared.events import TargetObserved
-from shared.events.codec import (
+from garant.events import TargetObserved
+from garant.events.codec import (
     MAX_NESTING,
     Undecodable,
     compact,

@@ -7,8 +7,8 @@ import random
 
 import pytest
 
-from shared.events import DecodedEntry, target_lists
-from shared.events.codec import (
+from garant.events import DecodedEntry, target_lists
+from garant.events.codec import (
     Undecodable,
     decode_entry,
     decode_entry_with_event,
@@ -111,7 +111,7 @@ def test_a_changed_line_means_the_same_with_the_shortcut():
 def test_a_changed_entry_means_the_same_with_a_known_list(monkeypatch):
     entries = list(changed_lines(3_000))
     found = [decode_entry_with_event(data) for data in entries]
-    monkeypatch.setattr("shared.events.codec.cut_targets", lambda _: None)
+    monkeypatch.setattr("garant.events.codec.cut_targets", lambda _: None)
     assert found == [decode_entry_with_event(data) for data in entries]
 
 

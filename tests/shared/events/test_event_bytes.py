@@ -11,9 +11,9 @@ from typing import Any, get_args
 
 import pytest
 
-from shared import events
-from shared.events import Source
-from shared.events.codec import (
+from garant import events
+from garant.events import Source
+from garant.events.codec import (
     Undecodable,
     decode_credit,
     decode_emitted_event,

@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 
 from cli.audit.replay import replay_lines
+from garant.events.codec import Undecodable, decode_entry_with_event, decode_event, encode_entry
+from garant.time import format_instant, parse_instant
+from garant.unicode14 import quote
 from shared import calendar
-from shared.events.codec import Undecodable, decode_entry_with_event, decode_event, encode_entry
-from shared.time import format_instant, parse_instant
-from shared.unicode14 import quote
 from tests.shared.events.mutations import replay_mutations
 
 ROOT = Path(__file__).parents[3]

@@ -16,10 +16,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from shared.events import AnyTermsPublished, TermsPublished, TermsPublishedV2, TermsPublishedV3, terms_event
-from shared.events.codec import Undecodable, decode_event, encode
-from shared.events.terms_forms import LATEST_FORM, in_form
-from shared.terms.model import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan, Terms
+from garant.events import AnyTermsPublished, TermsPublished, TermsPublishedV2, TermsPublishedV3, terms_event
+from garant.events.codec import Undecodable, decode_event, encode
+from garant.events.terms_forms import LATEST_FORM, in_form
+from garant.terms import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan, Terms
 from tests.sla.story import changed, started
 
 DAY = date(2027, 1, 1)
@@ -178,7 +178,7 @@ def test_threads_of_a_new_process_can_decode_their_first_terms_at_once():
     program = """
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from shared.events.codec import decode_event
+from garant.events.codec import decode_event
 sys.setswitchinterval(1e-6)
 print(len({one.terms for one in ThreadPoolExecutor(8).map(decode_event, sys.stdin.buffer.readlines() * 8)}))
 """

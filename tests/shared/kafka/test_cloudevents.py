@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shared.kafka.cloudevents import ORIGIN, Origin, event_headers, origin_of, parse_origin
+from garant.events.origin import ORIGIN, Origin, origin_of, parse_origin
+from shared.kafka.cloudevents import event_headers
 
 
 def headers(data: bytes = b"{}", origin: Origin | None = None, time_ms: int = 0) -> dict[str, str]:

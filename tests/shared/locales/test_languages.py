@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cli.commands.settings import set_settings
-from shared.choices import LANGUAGES
+from garant.choices import LANGUAGES
 from shared.user_input.words import read_language
 from tests.source_files import PACKAGES, ROOT
 

@@ -7,8 +7,8 @@ from decimal import Decimal
 
 import pytest
 
+from garant.time import DAY, HOUR, MINUTE, parse_instant
 from shared.locales.locale import LANGUAGES, Language, Locale, plural_form, read_translations
-from shared.time import DAY, HOUR, MINUTE, parse_instant
 
 NOW = parse_instant("2026-11-24T12:00:00.000Z")
 LOCALES = {language: Locale(language, {}) for language in LANGUAGES}

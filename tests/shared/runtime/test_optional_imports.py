@@ -13,7 +13,7 @@ from shared.runtime.optional_imports import hide_package
 _START = """
 import sys
 from cli.main import app
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 
 try:
     app(["run", sys.argv[1]])

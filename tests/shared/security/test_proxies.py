@@ -12,12 +12,12 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse
 from starlette.types import Receive, Scope, Send
 
+from garant.client import send_request
 from services.sla.app import build_app
 from services.sla.settings import SlaSettings
 from services.status.public.listening import listen
 from services.status.public.protocol import VISITOR_HEADER
 from services.status.site.origin import PageFeed, serve_origin
-from shared.contracts.client import send_request
 from shared.security.proxies import is_from_this_machine, is_proxied
 from shared.settings import KafkaSettings
 from shared.web.api import add_health, new_api

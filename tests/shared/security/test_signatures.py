@@ -6,8 +6,8 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed448 import Ed448PrivateKey
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from shared.errors import OperatorError
-from shared.events.codec import decode_line
+from garant.errors import OperatorError
+from garant.events.codec import decode_line
 from shared.security.signatures import BadSignature, key_id, public_pem, read_public_keys, sign, verify
 
 KEY, OTHER = (Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32) for n in (1, 2))

@@ -8,11 +8,12 @@ import pytest
 import yaml
 from msgspec import Struct
 
+from garant.events import terms_event
+from garant.terms import WEEKDAYS, Plan, Terms
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from services.console.screens.terms.wording import describe_value
-from shared.events import terms_event
 from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.draft_json import Draft
 from shared.terms.drafts.preview import compare_terms
@@ -21,7 +22,6 @@ from shared.terms.drafts.terms_file import read_terms_file
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import DESCRIPTIONS
 from shared.terms.fields.lookup import fields_of
-from shared.terms.model import WEEKDAYS, Plan, Terms
 from tests.shared.terms.test_terms_wording import terms_with, words
 
 WITHOUT_OPTIONS = {

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from garant.terms import BUILT_IN, Claim, CreditTerms, Terms
 from shared.locales.locale import LANGUAGES, read_translations
 from shared.terms.fields.lookup import all_fields
-from shared.terms.model import BUILT_IN, Claim, CreditTerms, Terms
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
 

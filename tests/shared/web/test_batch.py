@@ -8,13 +8,13 @@ from urllib.parse import urlencode
 import pytest
 from fastapi.testclient import TestClient
 
+from garant.client import BILLING, RequestRefused
+from garant.client.billing.customers import GET_CUSTOMER
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
 from services.billing.api import build_api
 from services.console.lookups import batch as console_batch
 from services.console.lookups.batch import Batch
 from services.console.pages.context import PageContext
-from shared.contracts.billing.customers import GET_CUSTOMER
-from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
-from shared.contracts.client import BILLING, RequestRefused
 from tests.billing.helper import RULES, Billing, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock

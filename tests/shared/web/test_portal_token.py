@@ -6,7 +6,7 @@ import pytest
 from fastapi import APIRouter
 from fastapi.testclient import TestClient
 
-from shared.security.tokens import Token
+from garant.client.tokens import Token
 from shared.web.api import add_portal_routes, guard_bodies, guarded, new_api
 
 

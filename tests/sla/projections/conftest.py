@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from shared.events import ProbeResult, TargetDeclared
-from shared.events.codec import Undecodable, decode_entry, decode_event
+from garant.events import ProbeResult, TargetDeclared
+from garant.events.codec import Undecodable, decode_entry, decode_event
 from tests.oracle.compare import comparable
 from tests.oracle.model import emitted_events
 from tests.sla.story import Story

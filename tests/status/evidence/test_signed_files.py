@@ -13,14 +13,14 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from psutil import Process
 
+from garant.client import STATUS
+from garant.client.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
+from garant.errors import Conflict, OperatorError, Unavailable
+from garant.events import ClockAdvanced
 from services.status.evidence import builder
 from services.status.evidence.signer import Signer, list_public_keys
 from services.status.tables import signing_keys
-from shared.contracts.client import STATUS
-from shared.contracts.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
 from shared.database import read_transaction
-from shared.errors import Conflict, OperatorError, Unavailable
-from shared.events import ClockAdvanced
 from shared.security.signatures import public_pem, read_public_keys, verify
 from shared.security.tokens import PORTAL_TOKEN
 from tests.commands.helper import garant, refusal

@@ -12,17 +12,17 @@ from kafka import KafkaAdminClient
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant.client.status.targets import Condition
+from garant.events import Event, State, TargetStateChanged
+from garant.events.codec import encode
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.status.history import consumer as status_consumer
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import open_projection
-from shared.contracts.status.targets import Condition
-from shared.events import Event, State, TargetStateChanged
-from shared.events.codec import encode
 from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import UPTIME_CHANGES
 from tests.conftest import StartKafka
 from tests.ordered_producer import ordered_producer

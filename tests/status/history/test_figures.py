@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from garant import events
+from garant.events import MonthClosed
+from garant.events.codec import encode, encode_state, state_decoder
+from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
 from services.status.history import component_history
 from services.status.history.projection import ProjectionState
 from services.status.site.model import Figure, Site
-from shared import events
-from shared.events import MonthClosed
-from shared.events.codec import encode, encode_state, state_decoder
-from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from shared.topics import TOPIC_OF
 from tests.effort import tries
 from tests.sla.story import (

@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.events import Evidence, TargetsObserved, TargetStateChanged
+from garant.events.codec import encode
+from garant.events.origin import Origin
+from garant.events.terms import terms_event
+from garant.time import HOUR, MINUTE
 from services.status.history.projection import UnusableRecord
 from services.status.history.target_history import failure_cause
 from services.status.pages.page_folder import PageFolder
 from services.status.site.model import FailureCause
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
-from shared.events import Evidence, TargetsObserved, TargetStateChanged
-from shared.events.codec import encode
-from shared.events.terms import terms_event
-from shared.kafka.cloudevents import Origin
-from shared.time import HOUR, MINUTE
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.sla.story import (
     When,

@@ -6,12 +6,12 @@ from itertools import permutations
 
 import pytest
 
+from garant.client.status.maintenance import Phase
+from garant.events import Source
+from garant.events.codec import encode, encode_entry
+from garant.events.origin import Origin
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
-from shared.contracts.status.maintenance import Phase
-from shared.events import Source
-from shared.events.codec import encode, encode_entry
-from shared.kafka.cloudevents import Origin
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.sla.story import (
     announced,

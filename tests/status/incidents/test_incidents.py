@@ -12,12 +12,12 @@ import pytest
 from fastapi.testclient import TestClient
 from sqlalchemy import Engine
 
+from garant.time import DAY, Instant
 from services.status.api import build_api
 from services.status.incidents.store import incidents_since
 from services.status.site.text_watcher import TextWatcher, WrittenTexts
 from services.status.subscribers.webhook_addresses import AddressRules
 from shared.database import read_transaction, write_transaction
-from shared.time import DAY, Instant
 from tests.databases import SetClock
 from tests.status.helper import ON_BOTH
 from tests.status.projected_page import page_config

@@ -9,16 +9,16 @@ from typing import Any
 
 import pytest
 
+from garant.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
+from garant.events.codec import decode_event
+from garant.time import DAY, HOUR, Instant, format_instant
 from services.status.maintenance.texts import plan_maintenance
 from services.status.settings import DATABASE, StatusSettings
 from shared.calendar import local_date
-from shared.contracts.status.requests.page import NewMaintenance
 from shared.database import open_engine, wall_clock, write_transaction
-from shared.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
-from shared.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
+from shared.requests.status.page import NewMaintenance
 from shared.settings import KafkaSettings
-from shared.time import DAY, HOUR, Instant, format_instant
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.commands.helper import garant, refusal
 from tests.status.targets.test_targets import ask, publish

@@ -9,11 +9,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from garant.client.status.targets import Condition
+from garant.time import parse_instant
 from services.status.pages.page_folder import PageFolder
 from services.status.site.model import Component, Site
-from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES
-from shared.time import parse_instant
 from tests.status import sites
 from tests.status.sites import NOW
 

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from garant.client.status.targets import Condition
 from services.status.pages.plain_text import clean, displayable, one_line
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.site.model import ConditionChange, Figure, Site
-from shared.contracts.status.targets import Condition
 from tests.status import sites
 from tests.status.sites import DAY, HOUR, MINUTE, NOW, render
 

@@ -9,10 +9,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from garant.client.status.targets import Condition
 from services.status.pages.locale import LOCALES
 from services.status.pages.statuspage_api import statuspage_documents
 from services.status.site.model import Site
-from shared.contracts.status.targets import Condition
 from tests.status import sites
 from tests.status.sites import render
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from garant.events import TargetConfigured
 from services.probe.configuration.agents_file import load as load_probes
 from services.status.site.config import EXAMPLE, add_components, load, parse
-from shared.events import TargetConfigured
 from shared.locales.locale import LANGUAGES
 from shared.user_input.yaml_text import ConfigurationInvalid
 

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from garant.client.support.profile import Brand
+from garant.time import HOUR
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.pages.page_folder import PageFolder
@@ -16,10 +18,8 @@ from services.status.site import writer as page_writer
 from services.status.site.config import load
 from services.status.site.text_watcher import TextWatcher, WrittenTexts
 from services.status.site.writer import PageWriter
-from shared.contracts.support.profile import Brand
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
-from shared.time import HOUR
 from tests.logos import BRAND
 from tests.status import sites
 from tests.status.helper import incident, update

@@ -12,14 +12,14 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from sqlalchemy import Engine, text
 
+from garant.client.status.maintenance import Phase
+from garant.client.status.targets import Condition
+from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.status.site.model import Correction, Site
 from services.status.subscribers.dispatch import STALE_MS, Dispatcher
 from services.status.subscribers.webhooks import add_webhook
 from services.status.tables import metadata
-from shared.contracts.status.maintenance import Phase
-from shared.contracts.status.targets import Condition
 from shared.database import write_transaction
-from shared.time import DAY, HOUR, MINUTE, format_instant
 from tests.databases import SetClock
 from tests.status.helper import (
     ANNA,

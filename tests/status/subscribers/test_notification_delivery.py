@@ -13,16 +13,16 @@ from sqlalchemy import Engine, insert, select, update
 from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
+from garant.client.status.targets import Condition
+from garant.time import HOUR, Instant
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.notification_delivery import deliver_notifications
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
 from services.status.tables import notifications, subscribers, subscription_requests
 from services.support.notifications.status_page import MOST_BOUNCES
 from services.support.tables import outgoing_emails
-from shared.contracts.status.targets import Condition
-from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
-from shared.time import HOUR, Instant
+from shared.web.support_client import SupportClient
 from tests.databases import SetClock
 from tests.status.helper import ANNA, BEAT, NOW, change, clock, component, rows, site, subscribe
 from tests.support.helper import TOKEN, serve_api, support_database

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from sqlalchemy import Engine
 
+from garant.client.status.targets import Condition
+from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
 from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_delivery import CallResult, _due_calls, _note_result, post
 from services.status.subscribers.webhooks import queue_calls
-from shared.contracts.status.targets import Condition
 from shared.database import write_transaction
-from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from tests.status.helper import NOW, ON_BOTH, change
 from tests.status.subscribers.test_webhooks import PAGE, local, queue, states
 from tests.webhook_receiver import WebhookReceiver

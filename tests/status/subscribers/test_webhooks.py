@@ -17,6 +17,8 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
 
+from garant.client.status.targets import Condition
+from garant.time import DAY, SECOND, Instant
 from services.status.api import build_api
 from services.status.subscribers import webhook_delivery
 from services.status.subscribers.announcements import Announcement
@@ -43,9 +45,7 @@ from services.status.subscribers.webhooks import (
     remove_webhook,
 )
 from services.status.tables import webhook_calls
-from shared.contracts.status.targets import Condition
 from shared.database import read_transaction, write_transaction
-from shared.time import DAY, SECOND, Instant
 from tests.databases import SetClock
 from tests.status.helper import NOW, change, clock, component, site
 from tests.status.projected_page import page_config

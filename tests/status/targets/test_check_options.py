@@ -10,15 +10,16 @@ from fastapi import FastAPI
 from cli.commands import target as commands
 from cli.commands.target_options import FLAGS
 from cli.outages.prometheus_history import list_targets
+from garant.client.status.checks import OptionsResponse
+from garant.events import CheckOptions
 from services.console.screens.targets.check_options import READERS
 from services.console.screens.targets.reasons import _REASONS
 from services.console.screens.targets.screen import describe_result
 from services.probe.configuration.agents_file import Configuration, Http, Icmp, Target, Tcp
 from services.probe.configuration.configured_targets import read_target
-from shared.contracts.status.checks import ProbeOptions
-from shared.contracts.status.requests.targets import NewTarget
-from shared.events import CheckOptions
 from shared.locales.locale import LANGUAGES, Locale, read_translations
+from shared.requests.status.checks import ProbeOptions
+from shared.requests.status.targets import NewTarget
 from shared.targets.check_options import COMMON_OPTIONS
 from tests.commands.helper import garant, refusal, serve_api
 from tests.console.console import new_console, sign_in
@@ -70,6 +71,7 @@ def test_no_option_of_the_file_is_missing_elsewhere():
     in_the_name, only_on_the_agent = {"kind", "port", "path"}, {"ca_file"}
     options = set(Http.model_fields) - in_the_name - only_on_the_agent - {"required"}
     assert options == set(OPTIONS) == set(ProbeOptions.model_fields) == set(READERS) == set(FLAGS)
+    assert list(OptionsResponse.model_fields) == list(ProbeOptions.model_fields)
     assert options == set(CheckOptions.__struct_fields__) - {"check", "path"}
     for kind in (Icmp, Tcp):
         assert set(kind.model_fields) - in_the_name == {"required", *COMMON_OPTIONS}

@@ -7,11 +7,11 @@ import weakref
 
 from fastapi.testclient import TestClient
 
+from garant.events import TargetDeclared
 from services.status.runtime.short_collections import short_collections
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.target_view import TargetViews
-from shared.events import TargetDeclared
 from shared.settings import KafkaSettings
 from shared.web.api import new_api
 from tests.figures.budgets import ServedBudgets, tight_november

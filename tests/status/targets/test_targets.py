@@ -14,10 +14,7 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from cli.publish import publish_events
-from services.status.tables import declared_targets
-from services.status.targets.declared_targets import keep_declared_targets
-from shared.database import wall_clock
-from shared.events import (
+from garant.events import (
     Check,
     CheckOutcome,
     DowntimeCorrected,
@@ -27,10 +24,13 @@ from shared.events import (
     TargetObserved,
     TargetStateChanged,
 )
-from shared.events.codec import decode_event, decode_target
+from garant.events.codec import decode_event, decode_target
+from garant.time import HOUR, MINUTE, Instant, format_instant
+from services.status.tables import declared_targets
+from services.status.targets.declared_targets import keep_declared_targets
+from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, Instant, format_instant
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 from tests.commands.helper import garant, refusal
 from tests.status.helper import rows

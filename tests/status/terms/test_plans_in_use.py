@@ -9,6 +9,11 @@ from fastapi.testclient import TestClient
 from kafka import KafkaProducer
 from msgspec.structs import replace
 
+from garant.errors import Unavailable
+from garant.events import Source
+from garant.events.codec import encode, encode_entry
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
 from services.status.terms.api import terms_routes
@@ -18,12 +23,7 @@ from services.status.terms.plans_in_use import (
     check_subscriptions,
     note_subscription,
 )
-from shared.errors import Unavailable
-from shared.events import Source
-from shared.events.codec import encode, encode_entry
-from shared.events.terms import terms_event
 from shared.kafka.security import blocking_arguments
-from shared.terms.model import BUILT_IN
 from shared.topics import JOURNAL
 from tests.plans import with_plans
 from tests.sla.story import cancelled, changed, started

@@ -7,16 +7,16 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
+from garant.events.codec import encode
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Plan, Tiers
+from garant.time import DAY, HOUR, MINUTE
 from services.sla.figures.budgets import budget_of
 from services.status.history.component_history import page_time, refresh_month
 from services.status.history.figures import decides_credits
 from services.status.history.projection import ProjectionState
 from services.status.history.snapshot import encode_snapshot, open_projection
 from services.status.site.model import Quarter
-from shared.events.codec import encode
-from shared.events.terms import terms_event
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Plan, Tiers
-from shared.time import DAY, HOUR, MINUTE
 from tests.sla.story import Story, announced, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.status.sites import render

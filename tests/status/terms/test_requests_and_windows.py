@@ -8,13 +8,13 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
+from garant.events import RequestsCounted, terms_event
+from garant.events.codec import encode
+from garant.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Tier, Tiers
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.status.history.snapshot import encode_snapshot, open_projection
 from services.status.site.model import Figure
 from services.status.targets.target_view import TargetViews
-from shared.events import RequestsCounted, terms_event
-from shared.events.codec import encode
-from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Tier, Tiers
-from shared.time import DAY, HOUR, MINUTE, Instant
 from tests.sla.story import Story, announced, instant, months, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.status.sites import render

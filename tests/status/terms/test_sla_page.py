@@ -7,12 +7,12 @@ from urllib.parse import urljoin
 import pytest
 from msgspec.structs import replace
 
+from garant.events.codec import encode
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, Plan
 from services.status.history.projection import PageProjection
 from services.status.pages.page_folder import PageFolder
 from services.status.site.config import parse, public_id
-from shared.events.codec import encode
-from shared.events.terms import terms_event
-from shared.terms.model import BUILT_IN, Plan
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.sla.story import instant, state, terms_with
 from tests.status import sites

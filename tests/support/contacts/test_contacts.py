@@ -6,6 +6,8 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine
 
+from garant.client.support.contacts import Contact
+from garant.errors import Conflict, NotFound
 from services.support.contacts.contacts import (
     find_by_address,
     get_contact,
@@ -13,9 +15,7 @@ from services.support.contacts.contacts import (
     list_notified_contacts,
     put_contact,
 )
-from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
-from shared.errors import Conflict, NotFound
 from tests.databases import SetClock
 from tests.support.helper import ANNA, PERSON, add_customers
 

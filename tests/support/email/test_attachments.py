@@ -13,10 +13,10 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, select, update
 
+from garant.errors import NotFound
 from services.support.email.reading.attachments import list_attachments, read_attachment
 from services.support.tables import outgoing_emails, raw_messages
 from shared.database import read_transaction, write_transaction
-from shared.errors import NotFound
 from tests.support.helper import ANNA, open_ticket, store_email
 
 PICTURE = b"\x89PNG" + bytes(range(256)) * 20

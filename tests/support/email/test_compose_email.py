@@ -12,6 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from garant.email_address import InvalidAddress
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.writing.compose_email import (
     HeaderInjection,
@@ -19,7 +20,6 @@ from services.support.email.writing.compose_email import (
     has_own_form,
     make_message_id,
 )
-from shared.user_input.email_address import InvalidAddress
 from shared.user_input.encoded_words import CONTROL, contains_control, sanitize_header
 from tests.support.outgoing_emails import EMAIL
 

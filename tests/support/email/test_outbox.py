@@ -9,6 +9,9 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, insert
 from sqlalchemy.exc import IntegrityError
 
+from garant.client.support.outbox import ListedEmail
+from garant.errors import InvalidRequest
+from garant.time import DAY, HOUR, MINUTE, SECOND, Instant
 from services.support.email.sending.bounces import Bounce, new_return_token
 from services.support.email.sending.outbox import (
     DueEmail,
@@ -23,10 +26,7 @@ from services.support.email.sending.outbox import (
 )
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused
 from services.support.tables import notifications
-from shared.contracts.support.outbox import ListedEmail
 from shared.database import write_transaction
-from shared.errors import InvalidRequest
-from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from tests.support.helper import ANNA, SetClock
 from tests.support.outgoing_emails import outgoing_email, queue
 

@@ -6,9 +6,9 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, insert, update
 
+from garant.time import parse_instant
 from services.support.tables import notifications, outgoing_emails
 from shared.database import write_transaction
-from shared.time import parse_instant
 from tests.support.helper import ANNA
 from tests.support.outgoing_emails import queue_all
 

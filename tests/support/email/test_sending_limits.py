@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine
 
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.support.email.sending.outbox import queue_email, record_result, select_due_emails
 from services.support.email.sending.sending_limits import compute_budget
 from services.support.email.sending.smtp_client import Accepted
@@ -17,7 +18,6 @@ from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.metrics import REGISTRY
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
-from shared.time import DAY, HOUR, MINUTE, Instant
 from tests.mail.relay import Relay
 from tests.support.email.test_delivery import SHARED_ADDRESS, delivering
 from tests.support.helper import SetClock, api_client, serve_api

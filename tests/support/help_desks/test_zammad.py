@@ -14,11 +14,11 @@ from hypothesis import strategies as st
 from pydantic import SecretStr
 from sqlalchemy import Engine, select
 
+from garant.time import DAY, MINUTE
 from services.support.help_desks.zammad.diagnosis import diagnose
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, tickets
 from shared.database import read_transaction
-from shared.time import DAY, MINUTE
 from tests.support.helper import SetClock, add_subscription, set_deadline
 
 SECRET = "zammad-and-garant"  # noqa: S105 - a test's

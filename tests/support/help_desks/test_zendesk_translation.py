@@ -3,11 +3,11 @@
 import pytest
 from msgspec import convert
 
+from garant.errors import OperatorError
+from garant.time import format_instant, parse_instant
 from services.support.help_desks.zendesk.payload import Audit, ConversationEvent, ZendeskTicket, ZendeskUser
 from services.support.help_desks.zendesk.translation import translate_ticket
 from services.support.settings import SupportSettings
-from shared.errors import OperatorError
-from shared.time import format_instant, parse_instant
 from tests.support.help_desks.zendesk_tickets import (
     AGENT,
     AI_AGENT,

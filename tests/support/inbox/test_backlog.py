@@ -12,6 +12,7 @@ from imapclient.exceptions import IMAPClientError
 from pydantic import SecretStr
 from sqlalchemy import delete, select
 
+from garant.time import DAY, format_instant
 from services.support.email.imap.imap_folder import ImapFolder
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.backlog.choose_emails import choose_emails, mailbox_name
@@ -21,7 +22,6 @@ from services.support.migrations.versions import v20261227_mailbox_backlog
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.tables import mailbox_backlog, mailbox_connections, refresh_tokens
 from shared.database import wall_clock, write_transaction
-from shared.time import DAY, format_instant
 from tests.mail.imap_proxy import imap_proxy
 from tests.support.helper import OUR_SERVER, SetClock, api_client, mailbox_settings, serve_api
 from tests.support.inbox.test_mailbox import email, rows, watching

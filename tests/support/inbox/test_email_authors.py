@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import pytest
 
+from garant.client.support.contacts import Contact
+from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened
+from garant.time import DAY
 from services.support.contacts.contacts import put_contact, remove_contact
 from services.support.contacts.portal_access import find_due_contact
 from services.support.tables import messages, outgoing_emails, tickets
 from services.support.tickets.customer_thread import list_shared_emails
 from services.support.tickets.people.erase_contact import erase_contact
 from services.support.tickets.replies import answer_ticket
-from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
-from shared.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened
-from shared.time import DAY
 from tests.support.email.test_body_text import FILE, html, leaf, multi, plain
 from tests.support.helper import ANNA, OUR_ADDRESS, STAFF, Inbox, email, support_settings
 from tests.support.inbox.test_ingest_email import FORGED, close, release, reply

@@ -13,6 +13,9 @@ from typing import Any
 import pytest
 from sqlalchemy import Engine
 
+from garant.client.support.contacts import Contact
+from garant.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
+from garant.time import DAY, HOUR
 from services.support.contacts.contacts import put_contact
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import read_attachment
@@ -22,10 +25,7 @@ from services.support.inbox.ingest_email import ingest_email
 from services.support.tables import messages, outgoing_emails, raw_messages, ticket_message_ids, tickets
 from services.support.tickets.requester import Requester, choose_subscription
 from services.support.tickets.ticket_events import NewTicket, open_ticket, record_event
-from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
-from shared.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
-from shared.time import DAY, HOUR
 from tests.support.helper import (
     ANNA,
     MONDAY,

@@ -7,9 +7,9 @@ from typing import Any
 import httpx2 as httpx
 from sqlalchemy import Engine, select
 
+from garant.time import parse_instant
 from services.support.tables import tickets
 from shared.database import read_transaction
-from shared.time import parse_instant
 from tests.support.helper import PERSON, add_subscription, open_ticket, store_email
 
 RECEIVED_AT = "2026-11-27T08:15:00.000Z"

@@ -14,20 +14,13 @@ import pytest
 from sqlalchemy import Engine, select
 
 from cli.local.ports import free_port
+from garant.time import parse_instant
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE, messages, tickets
 from shared.database import open_engine
-from shared.time import parse_instant
 from tests.databases import SetClock
-from tests.support.helper import (
-    MONDAY,
-    OUR_ADDRESS,
-    add_customers,
-    email,
-    support_database,
-    support_settings,
-)
+from tests.support.helper import MONDAY, OUR_ADDRESS, add_customers, email, support_database, support_settings
 
 NOON = "2026-11-23T12:00:00.000Z"
 SENDER = "bounces@demo.example"

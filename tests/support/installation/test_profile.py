@@ -9,10 +9,10 @@ import httpx2 as httpx
 import pytest
 from PIL import Image, ImageCms
 
+from garant.errors import InvalidRequest
 from services.support.email.reading.attachments import list_attachments
 from services.support.installation.profile.logo import encode_logo
 from services.support.tables import outgoing_emails
-from shared.errors import InvalidRequest
 from shared.profile.colours import readable_shade
 from tests.logos import BRAND, draw_logo, save
 from tests.status.helper import rows

@@ -13,19 +13,19 @@ from hypothesis import strategies as st
 from msgspec import json
 from sqlalchemy import Engine
 
+from garant.events import EventRejected, JournalPosition, MaintenanceCancelled, Source
+from garant.events.codec import encode
+from garant.time import format_instant
 from services.support import metrics
 from services.support.gauges import update_gauges
 from services.support.installation.rejections.consumer import follow_rejections
 from services.support.installation.rejections.rejection import describe_rejection
 from services.support.installation.rejections.store import read_last_records, store_rejections
 from shared.database import wall_clock
-from shared.events import EventRejected, JournalPosition, MaintenanceCancelled, Source
-from shared.events.codec import encode
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_admin import ensure_topics
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
-from shared.time import format_instant
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED, SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES
 from tests.effort import tries
 from tests.ordered_producer import ordered_producer

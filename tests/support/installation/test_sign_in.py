@@ -6,6 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from sqlalchemy import delete, select, update
 
+from garant.client.support.contacts import Contact
+from garant.errors import NotFound
+from garant.time import DAY, HOUR, MINUTE
 from services.support.contacts.contacts import put_contact, remove_contact
 from services.support.contacts.portal_access import check_session, start_session
 from services.support.email.reading.parse_email import parse_email
@@ -16,11 +19,8 @@ from services.support.installation.sign_in.links import digest_of
 from services.support.installation.sign_in.sessions import end_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from services.support.tickets.people.erase_contact import erase_contact
-from shared.contracts.support.contacts import Contact
 from shared.database import read_transaction, wall_clock, write_transaction
-from shared.errors import NotFound
 from shared.locales.locale import LANGUAGES
-from shared.time import DAY, HOUR, MINUTE
 from tests.support.email.test_bounces import FAILED, report
 from tests.support.email.test_delivery import delivering
 from tests.support.helper import ANNA, Inbox, add_customers, email, support_settings

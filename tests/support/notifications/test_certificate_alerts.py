@@ -6,12 +6,12 @@ from email import message_from_bytes, policy
 
 from sqlalchemy import Engine, select
 
+from garant.time import DAY, parse_instant
 from services.support.notifications.certificate_alerts import queue_certificate_alerts
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import fixed_clock
 from shared.security.certificate_watch import Expiry
-from shared.time import DAY, parse_instant
 
 
 def test_staff_are_reminded_a_week_and_a_day_before_and_at_the_expiry(engine: Engine) -> None:

@@ -10,6 +10,11 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
 
+from garant import events
+from garant.client.support.contacts import Contact
+from garant.money import Amount
+from garant.terms import BUILT_IN
+from garant.time import HOUR, MINUTE, SECOND, Instant, parse_instant
 from services.support.consumer import ConsumedEvent, handle_events
 from services.support.contacts.contacts import put_contact
 from services.support.email.reading.parse_email import ParsedEmail, parse_email
@@ -19,12 +24,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import notifications, outgoing_emails
 from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, open_ticket, record_event
-from shared import events
-from shared.contracts.support.contacts import Contact
 from shared.database import read_transaction, write_transaction
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, MINUTE, SECOND, Instant, parse_instant
 from shared.topics import TOPIC_OF
 from tests.support.helper import SetClock
 

@@ -10,14 +10,14 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, update
 
+from garant.time import parse_instant
 from services.support.email.writing.compose_email import compose_email
 from services.support.notifications.status_page import MOST_BOUNCES, write_status_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
-from shared.contracts.support.requests.status_notifications import StatusNotification
 from shared.database import write_transaction
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import parse_instant
+from shared.requests.support.status_notifications import StatusNotification
 
 AT = "2026-11-24T15:21:00.000Z"
 NOW = parse_instant(AT)

@@ -10,21 +10,21 @@ from msgspec.structs import replace
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant import events
+from garant.client.support.contacts import Contact
+from garant.events.codec import encode
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Cap, CreditTerms, Plan
+from garant.time import MINUTE
 from services.support.app import serve
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_due_notifications
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
-from shared import events
 from shared.calendar import local_date
-from shared.contracts.support.contacts import Contact
 from shared.database import migrate, open_engine, wall_clock
-from shared.events.codec import encode
-from shared.events.terms import terms_event
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Cap, CreditTerms, Plan
 from shared.terms.wording.describe import describe_terms
-from shared.time import MINUTE
 from shared.topics import NOTICES
 from tests.ordered_producer import ordered_producer
 from tests.stored_terms import store_terms

@@ -8,12 +8,12 @@ from itertools import count
 import pytest
 from sqlalchemy import update
 
+from garant import events
+from garant.terms import BUILT_IN, BUILT_IN_VERSION
+from garant.time import DAY, parse_instant
 from services.support.tables import outbox, outgoing_emails
 from services.support.tickets.without_support import drop_built_in_deadlines
-from shared import events
 from shared.database import write_transaction
-from shared.terms.model import BUILT_IN, BUILT_IN_VERSION
-from shared.time import DAY, parse_instant
 from tests.stored_terms import store_terms
 from tests.support.helper import Inbox, email
 from tests.support.notifications.test_notifications import DUE, NOW, YEAR, Support, at, notice

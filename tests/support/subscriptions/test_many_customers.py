@@ -6,8 +6,8 @@ from datetime import date
 
 from sqlalchemy import select
 
+from garant import events
 from services.support.tables import quotas, subscriptions
-from shared import events
 from shared.database import read_transaction
 from tests.billing.helper import started
 from tests.databases import recorded_statements

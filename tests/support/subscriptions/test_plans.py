@@ -13,6 +13,11 @@ from msgspec.structs import replace
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from garant import events
+from garant.client.support.contacts import Contact, Recipient
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, Plan
+from garant.time import DAY, HOUR, MINUTE
 from services.support.app import serve
 from services.support.contacts.contacts import put_contact
 from services.support.subscriptions.plans import read_plan
@@ -24,13 +29,8 @@ from services.support.tickets.ticket_events import NewTicket, get_ticket, open_t
 from services.support.tickets.ticket_queries import read_ticket
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support
 from services.support.tickets.worklist import read_worklist
-from shared import events
-from shared.contracts.support.contacts import Contact, Recipient
 from shared.database import migrate, open_engine, wall_clock, write_transaction
-from shared.events.terms import terms_event
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN, Plan
-from shared.time import DAY, HOUR, MINUTE
 from tests.sla.service import sla_service
 from tests.sla.story import cancelled, changed, started
 from tests.stored_terms import store_terms

@@ -12,23 +12,8 @@ import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, update
 
-from services.support.consumer import ConsumedEvent, handle_events
-from services.support.email.writing.render_email import RenderedEmail
-from services.support.email.writing.translations import format_instant, severity_keywords
-from services.support.tables import (
-    addresses,
-    contacts,
-    messages,
-    outgoing_emails,
-    quotas,
-    subscriptions,
-    tickets,
-)
-from services.support.tickets.acknowledgements import render_acknowledgement
-from services.support.tickets.ticket_events import record_event
-from shared.contracts.support.contacts import Recipient
-from shared.database import write_transaction
-from shared.events import (
+from garant.client.support.contacts import Recipient
+from garant.events import (
     FirstResponseSent,
     JournalPosition,
     QuotaOpened,
@@ -44,8 +29,23 @@ from shared.events import (
     TicketUncovered,
     TicketWithdrawn,
 )
+from garant.time import HOUR, Instant, parse_instant
+from services.support.consumer import ConsumedEvent, handle_events
+from services.support.email.writing.render_email import RenderedEmail
+from services.support.email.writing.translations import format_instant, severity_keywords
+from services.support.tables import (
+    addresses,
+    contacts,
+    messages,
+    outgoing_emails,
+    quotas,
+    subscriptions,
+    tickets,
+)
+from services.support.tickets.acknowledgements import render_acknowledgement
+from services.support.tickets.ticket_events import record_event
+from shared.database import write_transaction
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import HOUR, Instant, parse_instant
 from shared.topics import DEADLINES, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import started
 from tests.support.helper import (

@@ -7,14 +7,14 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.time import DAY, HOUR, MINUTE
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.report_months import tally_account
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.move_ticket import reassign_ticket
-from shared import events
-from shared.contracts.support.requests.tickets import TicketFilter
 from shared.database import write_transaction
-from shared.time import DAY, HOUR, MINUTE
+from shared.requests.support.tickets import TicketFilter
 from tests.figures.replicas import replica_of
 from tests.support.tickets import test_resolutions
 from tests.support.tickets.test_resolutions import SUPPORT, TERMS, TICKET, Desk

@@ -9,6 +9,7 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, insert, update
 
+from garant.events import FirstResponseSent
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import Email
 from services.support.inbox.store import HandledEmail
@@ -18,7 +19,6 @@ from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.people.participants import MOST_COPIES
 from services.support.tickets.ticket_events import get_ticket
 from shared.database import write_transaction
-from shared.events import FirstResponseSent
 from tests.support.helper import (
     ANNA,
     OUR_ADDRESS,

@@ -7,17 +7,17 @@ from msgspec.structs import replace
 from sqlalchemy import select
 
 from cli.commands.worklist import format_resolution
+from garant import events
+from garant.events.codec import decode_emitted_event, decode_event
+from garant.terms import BUILT_IN, Allowances, FirstResponseTerms, LateCredit
+from garant.time import HOUR, MINUTE, Instant
 from services.support import metrics
 from services.support.gauges import update_gauges
 from services.support.tables import ticket_events
 from services.support.tickets.find_tickets import count_tickets
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.ticket_queries import read_ticket
-from shared import events
 from shared.database import write_transaction
-from shared.events.codec import decode_emitted_event, decode_event
-from shared.terms.model import BUILT_IN, Allowances, FirstResponseTerms, LateCredit
-from shared.time import HOUR, MINUTE, Instant
 from shared.topics import DEADLINES
 from tests.sla.story import Story, started
 from tests.stored_terms import store_terms

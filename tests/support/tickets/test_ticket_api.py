@@ -10,10 +10,10 @@ import httpx2 as httpx
 import pytest
 from sqlalchemy import Engine, select
 
+from garant.events.codec import decode_event
 from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outbox, outgoing_emails, ticket_events, tickets
 from shared.database import read_transaction
-from shared.events.codec import decode_event
 from tests.support.helper import (
     FRIDAY,
     PERSON,

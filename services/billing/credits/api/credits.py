@@ -8,6 +8,8 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row
 
+from garant.choices import CreditStatus
+from garant.client.billing.credits import BookedCreditResponse, CreditRecordResponse, LinkResponse
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
@@ -25,14 +27,8 @@ from services.billing.credits.search import (
 from services.billing.transfers.api import transfer_routes
 from services.billing.transfers.store import read_problem, read_references
 from shared.calendar import local_date
-from shared.choices import CreditStatus
-from shared.contracts.billing.credits import (
-    BookedCreditResponse,
-    CreditRecordResponse,
-    LinkResponse,
-)
-from shared.contracts.billing.requests.credits import CreditQuery
 from shared.database import Clock, read_transaction
+from shared.requests.billing.credits import CreditQuery
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
 

@@ -8,6 +8,9 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, Row
 
+from garant.client.billing.credits import CreditResponse, LedgerEntryResponse
+from garant.client.billing.subscriptions import QuotaWarningResponse
+from garant.money import parse_amount
 from services.billing.credits.balances import LedgerEntry, compute_balances
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import release_credit
@@ -18,17 +21,8 @@ from services.billing.subscriptions.store import check_subscription
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
-from shared.contracts.billing.credits import (
-    CreditResponse,
-    LedgerEntryResponse,
-)
-from shared.contracts.billing.requests.credits import (
-    ReleaseCredit,
-    SettleCredit,
-)
-from shared.contracts.billing.subscriptions import QuotaWarningResponse
 from shared.database import Clock, read_transaction
-from shared.money import parse_amount
+from shared.requests.billing.credits import ReleaseCredit, SettleCredit
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageByNumber
 

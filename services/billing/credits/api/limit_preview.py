@@ -10,16 +10,16 @@ from fastapi import APIRouter
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, func, select
 
+from garant.client.billing.credits import LimitPreviewResponse
+from garant.money import Amount, format_amount, parse_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
 from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
 from services.billing.credits.search import credit_subscription
 from services.billing.tables import EVENT_OUTBOX, ledger_entries, limit_checks
 from shared.calendar import local_date
-from shared.contracts.billing.credits import LimitPreviewResponse
-from shared.contracts.billing.requests.credits import NewConditions, ProposedRevisions, Revision
 from shared.database import Clock, read_transaction
-from shared.money import Amount, format_amount, parse_amount
+from shared.requests.billing.credits import NewConditions, ProposedRevisions, Revision
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:

@@ -10,27 +10,16 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine, Row
 
-from services.billing.credits.holds.release import (
-    HeldCredit,
-    list_held_credits,
-    release_credits,
-)
+from garant.client.billing.credits import HeldCreditResponse, QuarantinedCreditResponse, ReleasedResponse
+from garant.client.billing.invoices import UnsettledResponse
+from garant.money import parse_amount
+from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credits
 from services.billing.credits.ledger import book_quarantined
 from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.runtime.change_cache import ChangeCache
-from shared.contracts.billing.credits import (
-    HeldCreditResponse,
-    QuarantinedCreditResponse,
-    ReleasedResponse,
-)
-from shared.contracts.billing.invoices import UnsettledResponse
-from shared.contracts.billing.requests.credits import (
-    ReleaseCredits,
-    ResolveQuarantined,
-)
 from shared.database import Clock, read_transaction, write_transaction
-from shared.money import parse_amount
+from shared.requests.billing.credits import ReleaseCredits, ResolveQuarantined
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 
 QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]

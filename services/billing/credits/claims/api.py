@@ -8,15 +8,15 @@ from typing import Any
 from fastapi import APIRouter
 from sqlalchemy import Engine, Row
 
+from garant.client.billing.credits import ClaimResponse, CreditResponse
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
 from shared.calendar import local_date
-from shared.contracts.billing.credits import ClaimResponse, CreditResponse
-from shared.contracts.billing.requests.credits import ClaimCredit
 from shared.database import Clock, read_transaction
+from shared.requests.billing.credits import ClaimCredit
 from shared.web.api import AnyId
 
 

@@ -15,11 +15,11 @@ from msgspec import json
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
+from garant.time import Instant
 from services.billing.credits.balances import CreditBalance
 from services.billing.tables import claims, ledger_entries
 from shared.database import insert_all
 from shared.terms.credit_periods import period_dates, split_credit_id
-from shared.time import Instant
 
 
 def apply_claims(

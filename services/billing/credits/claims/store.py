@@ -9,6 +9,8 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, Row, insert, select
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.time import format_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.claims.coverage import apply_claims
 from services.billing.credits.events import publish_all_approved
@@ -17,9 +19,7 @@ from services.billing.subscriptions.store import check_subscription
 from services.billing.tables import claims
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.terms.credit_periods import credit_day, period_dates
-from shared.time import format_instant
 
 
 class Claim(Struct, frozen=True):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
+from garant.client.billing.credits import DeclinedResponse
 from services.billing.credits.holds.store import decline_credits
-from shared.contracts.billing.credits import DeclinedResponse
-from shared.contracts.billing.requests.credits import DeclineCredits
 from shared.database import Clock
+from shared.requests.billing.credits import DeclineCredits
 
 
 def decline_routes(engine: Engine, clock: Clock) -> APIRouter:

@@ -10,12 +10,12 @@ from collections.abc import Sequence
 
 from sqlalchemy import Connection, func, select
 
+from garant.events import Credit
 from services.billing.credits.balances import ReviewReason
 from services.billing.credits.holds.unmeasured import rest_on_gaps
 from services.billing.credits.holds.unpromised import rest_on_built_in_terms
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import ledger_entries, releases
-from shared.events import Credit
 
 
 def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:

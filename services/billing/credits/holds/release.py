@@ -10,6 +10,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, case, cast, func, insert, select
 
+from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.money import Amount, format_amount
+from garant.time import Instant, format_instant
 from services.billing.credits.balances import ReviewReason, compute_balances
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.ledger import CHECK_OF_ENTRY, publish_credit, read_entries
@@ -18,9 +21,6 @@ from services.billing.credits.search import credit_subscription
 from services.billing.credits.sums import HELD_CREDITS
 from services.billing.tables import Among, is_among, ledger_entries, limit_checks, releases
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
-from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.money import Amount, format_amount
-from shared.time import Instant, format_instant
 
 
 class HeldCredit(Struct, frozen=True):

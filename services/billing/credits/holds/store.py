@@ -8,6 +8,9 @@ from datetime import date
 import structlog
 from sqlalchemy import Connection, Engine, delete, select
 
+from garant.events import MonthClosed
+from garant.events.codec import decode_credit
+from garant.terms import BUILT_IN_VERSION
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.holds.reasons import find_review_reasons
@@ -19,9 +22,6 @@ from services.billing.subscriptions.closed_months import put_closed_months
 from services.billing.tables import MAX_IN_QUERY, credit_reviews, ledger_entries
 from shared.calendar import quarter_name
 from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
-from shared.events import MonthClosed
-from shared.events.codec import decode_credit
-from shared.terms.model import BUILT_IN_VERSION
 
 log = structlog.get_logger()
 

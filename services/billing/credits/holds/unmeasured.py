@@ -12,9 +12,9 @@ from typing import NamedTuple
 from msgspec import json
 from sqlalchemy import Connection, select
 
+from garant.events import Credit, QuarterFigures
 from services.billing.tables import closed_months
 from shared.calendar import day_start, quarter_name
-from shared.events import Credit, QuarterFigures
 from shared.figures.gaps import read_basis
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, measured_time

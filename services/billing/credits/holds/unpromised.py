@@ -7,13 +7,13 @@ from datetime import date
 
 from sqlalchemy import Connection, select
 
+from garant.events import Credit
+from garant.events.codec import decode_credit
+from garant.terms import BUILT_IN_VERSION
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import ledger_entries, releases
-from shared.events import Credit
-from shared.events.codec import decode_credit
 from shared.terms.credit_periods import is_credit_promised
-from shared.terms.model import BUILT_IN_VERSION
 from shared.terms.versions import TermsVersions
 
 _entry = ledger_entries.c

@@ -11,9 +11,9 @@ from uuid import uuid4
 
 from sqlalchemy import Connection, insert, select
 
+from garant.time import Instant
 from services.billing.credits.write_offs.amounts import WriteOff
 from services.billing.tables import ledger_entries, write_offs
-from shared.time import Instant
 
 
 def book_write_offs(

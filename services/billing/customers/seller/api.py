@@ -11,6 +11,17 @@ from fastapi.exceptions import RequestValidationError
 from sqlalchemy import Connection, Engine, select
 from stdnum import iban
 
+from garant.client.billing.customers import SWISS
+from garant.client.billing.seller import (
+    CurrenciesResponse,
+    IbanChange,
+    IssuerChoice,
+    Seller,
+    SellerPreviewResponse,
+    SellerResponse,
+)
+from garant.errors import Conflict
+from garant.time import Instant, format_instant
 from services.billing.customers.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, iso_country
 from services.billing.customers.seller.store import (
     LATEST,
@@ -25,18 +36,7 @@ from services.billing.subscriptions.store import list_subscription_ids, read_sub
 from services.billing.tables import BRANDS, iban_changes
 from services.billing.transfers.switch_issuer import switch_issuer
 from shared.calendar import local_date
-from shared.contracts.billing.customers import SWISS
-from shared.contracts.billing.seller import (
-    CurrenciesResponse,
-    IbanChange,
-    IssuerChoice,
-    Seller,
-    SellerPreviewResponse,
-    SellerResponse,
-)
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import Conflict
-from shared.time import Instant, format_instant
 from shared.user_input.countries import check_real_country
 
 

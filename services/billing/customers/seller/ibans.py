@@ -5,9 +5,9 @@ from __future__ import annotations
 from sqlalchemy import Connection, insert, select
 from stdnum import iban
 
+from garant.client.billing.seller import Seller
 from services.billing.tables import activity, iban_changes
 from shared.activity.store import activity_row
-from shared.contracts.billing.seller import Seller
 from shared.database import insert_missing, lock_name
 
 IBAN_LOCK = "seller/ibans"

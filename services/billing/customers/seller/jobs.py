@@ -10,16 +10,16 @@ from typing import Any
 
 from sqlalchemy import Engine, Row, select, update
 
+from garant.client.status.alerts import RAISE_ALERT
+from garant.client.support.notifications import QUEUE_STAFF_ALERT
+from garant.client.support.staff_alerts import IbanChanged, StaffAlert
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import IBAN_LOCK, record_ibans
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import iban_changes
-from shared.contracts.status.alerts import RAISE_ALERT
-from shared.contracts.support.client import Refusal, SupportAway, SupportClient
-from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.notifications import QUEUE_STAFF_ALERT
-from shared.contracts.support.staff_alerts import IbanChanged, StaffAlert
 from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 _CHECK_EVERY_S = 5.0
 

@@ -8,12 +8,12 @@ from msgspec import json, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, insert, select
 
+from garant.client.author import current_author
+from garant.client.billing.seller import SWISS_RATES, RateFrom, Seller
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, find_seller, iso_country
 from services.billing.customers.seller.ibans import record_ibans
 from services.billing.tables import invoices, issuers, sellers
 from shared.clock import Clock
-from shared.contracts.billing.seller import SWISS_RATES, RateFrom, Seller
-from shared.web.author import current_author
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 

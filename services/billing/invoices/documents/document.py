@@ -12,21 +12,21 @@ from typing import Any, Literal
 
 from msgspec import Struct, json, structs
 
+from garant.client.billing.customers import Customer, Party
+from garant.client.billing.seller import Seller
+from garant.client.support.profile import Brand
+from garant.decoding import decoded_in_threads
+from garant.money import Amount, format_amount, has_minor_unit
+from garant.time import MINUTE
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.parties import check_taxable, iso_country, rates_for
 from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
 from shared.calendar import month_of, next_month
-from shared.contracts.billing.customers import Customer, Party
-from shared.contracts.billing.seller import Seller
-from shared.contracts.support.profile import Brand
-from shared.decoding import decoded_in_threads
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
-from shared.money import Amount, format_amount, has_minor_unit
 from shared.terms.credit_periods import credit_day, is_quarter, split_credit_id
-from shared.time import MINUTE
 
 _DAY = timedelta(days=1)
 _VERSION = 3

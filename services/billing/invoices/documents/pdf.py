@@ -11,6 +11,9 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from msgspec import json, structs
 from stdnum import iban, vatin
 
+from garant.client.billing.customers import SWISS
+from garant.errors import InvalidRequest
+from garant.money import Amount, format_amount
 from services.billing.customers.vat import VatAmount, sum_vat
 from services.billing.invoices.documents.document import DocumentParty, InvoiceDocument, invoice_locale
 from services.billing.invoices.documents.factur_x_metadata import declare_factur_x
@@ -26,11 +29,8 @@ from services.billing.invoices.documents.qr_bill import (
     qr_code_text,
 )
 from services.billing.invoices.documents.typesetting import TypesettingFailed, typeset_invoice
-from shared.contracts.billing.customers import SWISS
-from shared.errors import InvalidRequest
 from shared.locales.locale import Locale
 from shared.locales.postal_address import format_address
-from shared.money import Amount, format_amount
 from shared.user_input.countries import country_names
 
 _EXEMPTION_REASONS = {

@@ -12,9 +12,9 @@ from msgspec import Struct, structs
 from stdnum.ch import esr
 from stdnum.iso7064 import mod_97_10
 
+from garant.client.billing.seller import is_qr_iban
+from garant.money import format_amount
 from services.billing.customers.vat import VatAmount
-from shared.contracts.billing.seller import is_qr_iban
-from shared.money import format_amount
 
 CURRENCIES = ("CHF", "EUR")
 """Others cannot be paid with a QR-bill."""

@@ -9,8 +9,8 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from garant.client.support.profile import Brand
 from services.billing.invoices.documents.pdf_objects import uncompress_streams
-from shared.contracts.support.profile import Brand
 from shared.profile.colours import readable_shade
 
 if TYPE_CHECKING:

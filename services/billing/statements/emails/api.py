@@ -5,11 +5,11 @@ from __future__ import annotations
 from fastapi import APIRouter
 from sqlalchemy import Connection, Engine, func, select
 
+from garant.client.billing.customer_emails import CustomerEmailsResponse
 from services.billing.customers.email_switches import read_switches, set_switch
 from services.billing.tables import credit_queue, statement_queue
-from shared.contracts.billing.customer_emails import CustomerEmailsResponse
-from shared.contracts.billing.requests.customer_emails import SwitchCustomerEmails
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.billing.customer_emails import SwitchCustomerEmails
 
 
 def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:

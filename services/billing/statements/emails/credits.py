@@ -13,6 +13,8 @@ from typing import Any
 
 from sqlalchemy import Connection, Engine, Row, delete, select, update
 
+from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
+from garant.time import Instant, parse_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.quiet_period import find_quiet_periods
@@ -25,19 +27,12 @@ from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_queue
 from shared.calendar import day_start, local_date, next_month
-from shared.contracts.support.client import SupportClient
-from shared.contracts.support.notifications import QUEUE_CREDIT_EMAIL
-from shared.contracts.support.requests.customer_emails import (
-    MOST_CREDITS,
-    AnnouncedCredit,
-    CreditEmail,
-    CreditOutcome,
-)
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.locales.locale import LANGUAGES
+from shared.requests.support.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail, CreditOutcome
 from shared.terms.credit_periods import credit_day, period_dates
-from shared.time import Instant, parse_instant
+from shared.web.support_client import SupportClient
 
 _c = credit_queue.c
 

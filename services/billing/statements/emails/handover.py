@@ -8,11 +8,11 @@ import structlog
 from pydantic import BaseModel
 from sqlalchemy import Connection, func, select
 
+from garant.client.endpoint import Endpoint
+from garant.client.support.notifications import QueuedEmails
+from garant.time import MINUTE
 from services.billing.tables import subscription_events
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.support.client import Refusal, SupportAway, SupportClient
-from shared.contracts.support.notifications import QueuedEmails
-from shared.time import MINUTE
+from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 log = structlog.get_logger()
 

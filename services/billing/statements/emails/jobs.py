@@ -10,6 +10,8 @@ import structlog
 from sqlalchemy import Engine, func, select
 from sqlalchemy.exc import SQLAlchemyError
 
+from garant.errors import Unavailable
+from garant.time import SECOND
 from services.billing import metrics
 from services.billing.customers.email_switches import read_switches
 from services.billing.customers.parties import InvoicingRules
@@ -24,11 +26,9 @@ from services.billing.statements.emails.statements import (
 )
 from services.billing.statements.sources import Sources, StatusAway
 from services.billing.tables import credit_queue, statement_queue
-from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.database.queues import run_queue
-from shared.errors import Unavailable
-from shared.time import SECOND
+from shared.web.support_client import SupportAway
 
 log = structlog.get_logger()
 

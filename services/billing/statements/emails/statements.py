@@ -14,6 +14,10 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.client.support.notifications import QUEUE_STATEMENT_EMAIL
+from garant.errors import Unavailable
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
@@ -30,15 +34,11 @@ from services.billing.tables import (
     subscriptions,
 )
 from shared.calendar import day_start, local_date, month_of, next_month
-from shared.contracts.support.client import Refusal, SupportClient
-from shared.contracts.support.contacts import LIST_CONTACTS
-from shared.contracts.support.notifications import QUEUE_STATEMENT_EMAIL
-from shared.contracts.support.requests.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
-from shared.errors import Unavailable
 from shared.locales.locale import LANGUAGES, Language
-from shared.time import DAY, HOUR, MINUTE, Instant
+from shared.requests.support.customer_emails import StatementEmail
+from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()
 

@@ -12,9 +12,9 @@ from typing import Literal, Protocol, runtime_checkable
 
 from msgspec import Struct
 
-from shared.errors import OperatorError
-from shared.money import Amount
-from shared.time import Instant
+from garant.errors import OperatorError
+from garant.money import Amount
+from garant.time import Instant
 
 Call = Literal["deduct", "credit-note"]
 """What another system was asked for: `put_on_next_invoice` or `issue_credit_note`."""

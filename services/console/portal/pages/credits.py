@@ -8,6 +8,14 @@ from __future__ import annotations
 from fastapi import APIRouter
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.billing.portal import (
+    CLAIM_OWN_CREDIT,
+    GET_OWN_CREDIT,
+    LIST_OWN_CREDITS,
+    OwnCreditRecord,
+    OwnEntry,
+)
 from services.console.portal.customer_request import CustomerRequest
 from services.console.portal.pages.lists import After, read_list, read_with_account
 from services.console.screens.credits.credit import name_entry
@@ -16,14 +24,6 @@ from services.console.screens.credits.screen import address_of
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
-from shared.contracts.billing.portal import (
-    CLAIM_OWN_CREDIT,
-    GET_OWN_CREDIT,
-    LIST_OWN_CREDITS,
-    OwnCreditRecord,
-    OwnEntry,
-)
-from shared.contracts.client import RequestRefused
 
 ROUTES = APIRouter(prefix="/credits")
 

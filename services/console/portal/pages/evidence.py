@@ -5,9 +5,9 @@ from __future__ import annotations
 from fastapi import APIRouter
 from fastapi.responses import Response
 
+from garant.client.billing.portal import LIST_OWN_CREDITS
 from services.console.background.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from shared.contracts.billing.portal import LIST_OWN_CREDITS
 
 ROUTES = APIRouter(prefix="/evidence")
 

@@ -7,14 +7,9 @@ from typing import Annotated, Any, TypeVar
 from fastapi import Query
 from starlette.exceptions import HTTPException
 
+from garant.client.billing.portal import GET_OWN_ACCOUNT, OwnAccount, OwnCredit, OwnInvoice
+from garant.client.endpoint import Endpoint
 from services.console.portal.customer_request import CustomerContext
-from shared.contracts.billing.portal import (
-    GET_OWN_ACCOUNT,
-    OwnAccount,
-    OwnCredit,
-    OwnInvoice,
-)
-from shared.contracts.endpoint import Endpoint
 
 PAGE_LENGTH = 50
 After = Annotated[int, Query(ge=0, lt=2**63)]

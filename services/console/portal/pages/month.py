@@ -9,17 +9,14 @@ from fastapi import APIRouter, Path
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
+from garant.client.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS
+from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
+from garant.client.status.budgets import LIST_PORTAL_BUDGETS
+from garant.money import format_amount
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import local_date, month_of
-from shared.contracts.billing.portal import (
-    GET_OWN_ACCOUNT,
-    LIST_OWN_CREDITS,
-)
-from shared.contracts.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
-from shared.contracts.status.budgets import LIST_PORTAL_BUDGETS
 from shared.locales.durations import format_downtime
-from shared.money import format_amount
 from shared.terms.credit_periods import is_for_month, period_dates
 
 ROUTES = APIRouter()

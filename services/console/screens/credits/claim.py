@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
+from garant.client.billing.credits import CLAIM_CREDIT
 from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext
 from shared.calendar import local_date
-from shared.contracts.billing.credits import CLAIM_CREDIT
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:

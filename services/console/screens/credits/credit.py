@@ -6,16 +6,7 @@ from typing import NamedTuple
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
-from services.console.background.evidence_files import EvidenceFiles, evidence_download
-from services.console.screens.credits.claim import read_claim, send_claim
-from services.console.screens.credits.customer_page import link_address
-from services.console.screens.credits.explanation import add_explanation, read_last_revision
-from services.console.screens.credits.gaps import describe_gaps
-from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import local_date
-from shared.contracts.billing.credits import (
+from garant.client.billing.credits import (
     CREATE_CREDIT_LINK,
     DECLINE_CREDITS,
     END_CREDIT_LINK,
@@ -25,12 +16,21 @@ from shared.contracts.billing.credits import (
     CreditRecordResponse,
     LedgerEntryResponse,
 )
-from shared.contracts.billing.portal import OwnEntry
-from shared.contracts.billing.transfers import RETRY_TRANSFERS
-from shared.contracts.reading import takes_json
-from shared.money import format_amount, parse_amount
+from garant.client.billing.portal import OwnEntry
+from garant.client.billing.transfers import RETRY_TRANSFERS
+from garant.client.reading import takes_json
+from garant.money import format_amount, parse_amount
+from garant.time import parse_instant
+from services.console.access.people import Role
+from services.console.background.evidence_files import EvidenceFiles, evidence_download
+from services.console.screens.credits.claim import read_claim, send_claim
+from services.console.screens.credits.customer_page import link_address
+from services.console.screens.credits.explanation import add_explanation, read_last_revision
+from services.console.screens.credits.gaps import describe_gaps
+from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.calendar import local_date
 from shared.terms.credit_periods import period_dates
-from shared.time import parse_instant
 
 _EVIDENCE_WAIT_S = 5.0
 

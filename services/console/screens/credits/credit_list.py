@@ -7,6 +7,15 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.billing.credits import (
+    LIST_CREDIT_STATUSES,
+    LIST_CREDITS,
+    MAX_CREDITS_AT_ONCE,
+    RELEASE_CREDITS,
+    BookedCreditResponse,
+)
+from garant.money import format_amount, parse_amount
 from services.console.access.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
@@ -15,15 +24,6 @@ from services.console.staff.screen import Match
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
-from shared.contracts.billing.credits import (
-    LIST_CREDIT_STATUSES,
-    LIST_CREDITS,
-    MAX_CREDITS_AT_ONCE,
-    RELEASE_CREDITS,
-    BookedCreditResponse,
-)
-from shared.contracts.client import RequestRefused
-from shared.money import format_amount, parse_amount
 from shared.terms.credit_periods import period_dates
 
 STATUSES = ("held", "open", "deducted")

@@ -11,6 +11,13 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from garant.client.billing.credits import CreditRecordResponse
+from garant.client.billing.portal import OwnCreditRecord
+from garant.client.reading import takes_json
+from garant.events import Credit
+from garant.events.codec import decode_credit
+from garant.money import format_amount
+from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
@@ -19,14 +26,7 @@ from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
-from shared.contracts.billing.credits import CreditRecordResponse
-from shared.contracts.billing.portal import OwnCreditRecord
-from shared.contracts.reading import takes_json
-from shared.events import Credit
-from shared.events.codec import decode_credit
-from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter
-from shared.terms.model import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0

@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import Any, TypedDict
 from urllib.parse import urlencode
 
+from garant.client import quote_path
+from garant.client.billing.credits import CreditResponse
+from garant.client.reading import takes_json
+from garant.client.status.targets import GET_MEASURING
+from garant.errors import OperatorError
+from garant.time import format_instant
 from services.console.staff.request import RequestContext
 from services.sla.audit.monitoring_gaps import find_gaps
 from services.sla.audit.outage_import.plan import ObservedSpan
 from shared.calendar import local_date
-from shared.contracts.billing.credits import CreditResponse
-from shared.contracts.client import quote_path
-from shared.contracts.reading import takes_json
-from shared.contracts.status.targets import GET_MEASURING
-from shared.errors import OperatorError
 from shared.terms.credit_periods import period_dates
-from shared.time import format_instant
 
 _SHOWN_MOST = 20
 

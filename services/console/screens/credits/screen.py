@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from urllib.parse import quote
 
+from garant.client.billing.credits import RELEASE_CREDIT
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.contracts.billing.credits import RELEASE_CREDIT
 from shared.terms.credit_periods import split_credit_id
 
 SCREEN = Screen("credits", position=3, shortcut="r")

@@ -11,12 +11,12 @@ from fractions import Fraction
 
 from msgspec import Struct
 
+from garant.money import format_amount, round_half_up
+from garant.time import DAY, HOUR, SECOND
 from services.console.pages.context import PageContext
 from services.sla.audit.explain.explanation import Explanation
 from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
-from shared.money import format_amount, round_half_up
-from shared.time import DAY, HOUR, SECOND
 
 _MARKS_MOST = 6
 _STEPS = (HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR, DAY, 2 * DAY, 5 * DAY, 10 * DAY)

@@ -6,6 +6,8 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.billing.customers import GET_CUSTOMER, GET_VAT_RATE, PUT_CUSTOMER, Customer
 from services.console.access.people import Role
 from services.console.screens.customers.screen import (
     LANGUAGE_CHOICES,
@@ -15,8 +17,6 @@ from services.console.screens.customers.screen import (
     unless_missing,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.billing.customers import GET_CUSTOMER, GET_VAT_RATE, PUT_CUSTOMER, Customer
-from shared.contracts.client import RequestRefused
 from shared.user_input.countries import country_names
 
 _EXPLAINED = ("vat_number", "email")

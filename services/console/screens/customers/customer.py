@@ -12,17 +12,11 @@ from fastapi.responses import Response
 from msgspec import UNSET, Struct, UnsetType
 from starlette.exceptions import HTTPException
 
-from services.console.lookups.batch import Batch
-from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
-from services.console.screens.customers.address import describe_vat
-from services.console.screens.customers.screen import SCREEN, unless_missing
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import add_months, local_date, month_of
-from shared.contracts.billing.credits import LIST_CREDITS
-from shared.contracts.billing.customers import GET_CUSTOMER
-from shared.contracts.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
-from shared.contracts.billing.statements import LIST_STATEMENTS
-from shared.contracts.billing.subscriptions import (
+from garant.client.billing.credits import LIST_CREDITS
+from garant.client.billing.customers import GET_CUSTOMER
+from garant.client.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
+from garant.client.billing.statements import LIST_STATEMENTS
+from garant.client.billing.subscriptions import (
     LIST_MONTHS,
     LIST_SUBSCRIPTION_EVENTS,
     LIST_SUBSCRIPTIONS,
@@ -32,17 +26,23 @@ from shared.contracts.billing.subscriptions import (
     SubscriptionEventResponse,
     SubscriptionResponse,
 )
-from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
-from shared.contracts.status.account_month import LIST_CONSEQUENCES
-from shared.contracts.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
-from shared.contracts.status.late_facts import LIST_LATE_FACTS
-from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS
-from shared.contracts.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
-from shared.contracts.support.tickets import LIST_TICKETS
-from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
-from shared.events.codec import decode_event, encode
+from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
+from garant.client.status.account_month import LIST_CONSEQUENCES
+from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
+from garant.client.status.late_facts import LIST_LATE_FACTS
+from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
+from garant.client.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
+from garant.client.support.tickets import LIST_TICKETS
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from garant.events.codec import decode_event, encode
+from garant.money import Amount, format_amount
+from services.console.lookups.batch import Batch
+from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
+from services.console.screens.customers.address import describe_vat
+from services.console.screens.customers.screen import SCREEN, unless_missing
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.calendar import add_months, local_date, month_of
 from shared.locales.postal_address import format_address
-from shared.money import Amount, format_amount
 from shared.user_input.countries import country_names, list_missing_parts
 
 T = TypeVar("T")

@@ -7,14 +7,14 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.client.billing.subscriptions import LIST_SUMMARIES, SubscriptionSummary
+from garant.client.status.budgets import LIST_UPTIMES, CurrentUptime
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.customers.customer_rows import SORT_KEYS, build_rows, sort_rows
 from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.calendar import local_date
-from shared.contracts.billing.subscriptions import LIST_SUMMARIES, SubscriptionSummary
-from shared.contracts.status.budgets import LIST_UPTIMES, CurrentUptime
 
 _SHOWN_MOST = 50
 

@@ -11,10 +11,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from shared.choices import TERM_MONTHS
-from shared.contracts.billing.subscriptions import SubscriptionSummary
-from shared.contracts.status.budgets import CurrentUptime
-from shared.money import format_amount, parse_amount, round_half_up
+from garant.choices import TERM_MONTHS
+from garant.client.billing.subscriptions import SubscriptionSummary
+from garant.client.status.budgets import CurrentUptime
+from garant.money import format_amount, parse_amount, round_half_up
 from shared.user_input.words import fold_text
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from garant.errors import OperatorError
+from garant.events import Event
 from services.console.staff.request import RequestContext
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_credits
-from shared.errors import OperatorError
-from shared.events import Event
 from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 

@@ -15,6 +15,10 @@ from typing import Any
 import structlog
 from fastapi.responses import Response
 
+from garant.client import RequestRefused, ServiceAway
+from garant.client.billing.imports import PUT_COLUMN_MAPPING
+from garant.client.billing.seller import GET_CURRENCIES
+from garant.errors import OperatorError
 from services.console.access.people import Role
 from services.console.pages.progress_response import Progress, respond_with_progress
 from services.console.screens.customers.import_report import (
@@ -24,16 +28,12 @@ from services.console.screens.customers.import_report import (
 )
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.billing.imports import PUT_COLUMN_MAPPING
-from shared.contracts.billing.seller import GET_CURRENCIES
-from shared.contracts.client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS, FIELDS, PLAN_COLUMN
 from shared.customer_import.currency import fill_currency, find_rows_without_currency
 from shared.customer_import.mapping import ColumnsUnclear, SheetColumns, resembles_subscription
 from shared.customer_import.remembered import fetch_options
 from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
-from shared.errors import OperatorError
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.numbers import read_currency
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable

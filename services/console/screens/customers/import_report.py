@@ -7,14 +7,14 @@ from datetime import timedelta
 from functools import partial
 from typing import Any
 
+from garant.events import SubscriptionStarted
+from garant.money import format_amount
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.staff.request import RequestContext
 from shared.customer_import.findings import Finding
 from shared.customer_import.report import PlannedInvoice, Report, sum_totals
 from shared.customer_import.sla_preview import add_sla_preview
-from shared.events import SubscriptionStarted
 from shared.locales.locale import Locale
-from shared.money import format_amount
 
 _STATES = ("due", "waiting", "approval", "blocked", "later")
 

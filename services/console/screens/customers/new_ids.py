@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from garant.client.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
+from garant.client.support.contacts import LIST_ACCOUNTS
 from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext
-from shared.contracts.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
-from shared.contracts.support.contacts import LIST_ACCOUNTS
 
 
 def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:

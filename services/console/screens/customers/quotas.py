@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.client.support.worklist import GET_WORKLIST
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from shared.contracts.support.worklist import GET_WORKLIST
 
 
 @SCREEN.get("/subscriptions/quotas")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
 from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from shared.contracts.client import quote_path
 
 _TIMEOUT_S = 30.0
 """Billing asks two other services, and others' documents may be typeset first."""

@@ -7,13 +7,7 @@ from typing import cast
 from fastapi.responses import Response
 from msgspec import convert
 
-from services.console.access.people import Role
-from services.console.screens.customers.import_report import describe_with_credits, explain_finding
-from services.console.screens.customers.screen import SCREEN
-from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments
-from services.console.screens.customers.target_picker import TargetPicker
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.billing.stripe_sync import (
+from garant.client.billing.stripe_sync import (
     COMPARE_WITH_STRIPE,
     FOLLOW_STRIPE,
     GET_STRIPE_SYNC,
@@ -23,12 +17,18 @@ from shared.contracts.billing.stripe_sync import (
     STOP_STRIPE_SYNC,
     PendingSubscription,
 )
-from shared.contracts.status.targets import LIST_TARGETS
-from shared.contracts.support.contacts import IMPORT_CONTACTS
+from garant.client.status.targets import LIST_TARGETS
+from garant.client.support.contacts import IMPORT_CONTACTS
+from garant.events import SubscriptionEvent
+from garant.events.codec import decode_event
+from services.console.access.people import Role
+from services.console.screens.customers.import_report import describe_with_credits, explain_finding
+from services.console.screens.customers.screen import SCREEN
+from services.console.screens.customers.subscriptions import DEPLOYMENTS, name_deployments
+from services.console.screens.customers.target_picker import TargetPicker
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change, EmailKind, PlannedEmail, Report, RowResult
-from shared.events import SubscriptionEvent
-from shared.events.codec import decode_event
 from shared.terms.plan_names import fetch_plans
 
 _PATH = "/subscriptions/stripe"

@@ -8,18 +8,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
-from services.console.screens.customers.following_credits import describe_credits
-from services.console.screens.customers.new_ids import check_ids, refuse_account
-from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
-from services.console.screens.customers.target_picker import TargetPicker
-from services.console.staff.request import RequestContext, StaffRequest
-from services.sla.audit.credit_preview import CreditPreview
-from shared.calendar import local_date
-from shared.choices import TERM_MONTHS
-from shared.contracts.billing.invoices import GET_NEXT_INVOICE
-from shared.contracts.billing.seller import GET_CURRENCIES
-from shared.contracts.billing.subscriptions import (
+from garant.choices import TERM_MONTHS
+from garant.client import RequestRefused
+from garant.client.billing.invoices import GET_NEXT_INVOICE
+from garant.client.billing.seller import GET_CURRENCIES
+from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
     CHECK_CHANGE,
@@ -30,11 +23,18 @@ from shared.contracts.billing.subscriptions import (
     SubscriptionEventResponse,
     SubscriptionResponse,
 )
-from shared.contracts.client import RequestRefused
-from shared.contracts.endpoint import Endpoint
-from shared.events.codec import decode_event, encode
+from garant.client.endpoint import Endpoint
+from garant.events.codec import decode_event, encode
+from garant.money import format_amount, parse_amount
+from services.console.access.people import Role
+from services.console.screens.customers.following_credits import describe_credits
+from services.console.screens.customers.new_ids import check_ids, refuse_account
+from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
+from services.console.screens.customers.target_picker import TargetPicker
+from services.console.staff.request import RequestContext, StaffRequest
+from services.sla.audit.credit_preview import CreditPreview
+from shared.calendar import local_date
 from shared.locales.locale import LANGUAGES
-from shared.money import format_amount, parse_amount
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
 

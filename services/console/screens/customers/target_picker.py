@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from garant.client.status.targets import LIST_TARGETS
 from services.console.pages.forms import is_id
 from services.console.staff.request import RequestContext
-from shared.contracts.status.targets import LIST_TARGETS
 from shared.targets.names import TargetNames
 from shared.user_input.words import spellings
 

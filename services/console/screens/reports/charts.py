@@ -7,9 +7,9 @@ from decimal import Decimal
 from functools import partial
 from typing import NamedTuple
 
+from garant.client.status.report import MonthReport, ReportFigures, ReportResponses
 from services.console.screens.reports.chart_layout import Chart, Column, lay_out_chart
 from services.console.screens.reports.periods import first_day
-from shared.contracts.status.report import MonthReport, ReportFigures, ReportResponses
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import date
 
+from garant.client.status.report import Report
 from shared.calendar import add_months, quarter_of
-from shared.contracts.status.report import Report
 
 
 def first_day(month: str) -> date:

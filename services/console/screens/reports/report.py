@@ -10,15 +10,15 @@ from urllib.parse import urlencode
 from fastapi import Depends, Query
 from fastapi.responses import Response
 
+from garant.client import RequestRefused
+from garant.client.billing.customers import LIST_CUSTOMERS
+from garant.client.status.report import GET_REPORT
+from garant.client.tokens import TokenMissing
 from services.console.screens.reports.charts import draw_charts
 from services.console.screens.reports.periods import first_day, list_months, list_usual_periods
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
-from shared.contracts.billing.customers import LIST_CUSTOMERS
-from shared.contracts.client import RequestRefused
-from shared.contracts.status.report import GET_REPORT
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
-from shared.security.tokens import TokenMissing
 from shared.user_input.dates import read_month
 from shared.user_input.errors import UnreadableValue
 

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
+from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT
+from garant.client.status.page import GET_PAGE
 from services.console.screens.status_page.screen import (
     SCREEN,
     TEXT_MOST,
@@ -16,9 +19,6 @@ from services.console.screens.status_page.screen import (
     read_texts,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.client import quote_path
-from shared.contracts.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT
-from shared.contracts.status.page import GET_PAGE
 
 IMPACTS = ("minor", "major", "critical", "none")
 STATUSES = ("investigating", "identified", "monitoring", "resolved")

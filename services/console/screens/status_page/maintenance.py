@@ -7,6 +7,17 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
+from garant.client.status.maintenance import (
+    CANCEL_MAINTENANCE,
+    CHANGE_MAINTENANCE,
+    GET_MAINTENANCE,
+    PLAN_MAINTENANCE,
+    MaintenanceResponse,
+    Phase,
+)
+from garant.client.status.page import GET_PAGE
+from garant.time import DAY, HOUR, format_instant, parse_instant
 from services.console.pages.forms import local_moment
 from services.console.screens.status_page.screen import (
     SCREEN,
@@ -21,17 +32,6 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
-from shared.contracts.client import quote_path
-from shared.contracts.status.maintenance import (
-    CANCEL_MAINTENANCE,
-    CHANGE_MAINTENANCE,
-    GET_MAINTENANCE,
-    PLAN_MAINTENANCE,
-    MaintenanceResponse,
-    Phase,
-)
-from shared.contracts.status.page import GET_PAGE
-from shared.time import DAY, HOUR, format_instant, parse_instant
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
 _USUAL_MOST_MS = 7 * DAY

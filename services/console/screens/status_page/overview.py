@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client import quote_path
+from garant.client.status.incidents import LIST_INCIDENTS, IncidentResponse
+from garant.client.status.maintenance import LIST_MAINTENANCE, MaintenanceResponse
+from garant.client.status.page import GET_PAGE
+from garant.time import parse_instant
 from services.console.screens.status_page.screen import SCREEN, name_components, pick
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from shared.contracts.client import quote_path
-from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
-from shared.contracts.status.maintenance import LIST_MAINTENANCE, MaintenanceResponse
-from shared.contracts.status.page import GET_PAGE
-from shared.time import parse_instant
 from shared.user_input.words import matches
 
 _PAST_MOST = 50

@@ -7,13 +7,13 @@ from typing import Annotated, Any
 
 from fastapi import Query
 
+from garant.choices import Language
+from garant.client.reading import takes_json
+from garant.client.status.page import PageResponse
 from services.console.access.people import Role
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.choices import Language
-from shared.contracts.reading import takes_json
-from shared.contracts.status.page import PageResponse
 from shared.locales.locale import LANGUAGES
 
 SCREEN = Screen("status-page", position=5, shortcut="p")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.billing.customer_emails import (
+from garant.client import RequestRefused
+from garant.client.billing.customer_emails import (
     GET_CUSTOMER_EMAILS,
     SWITCH_CUSTOMER_EMAILS,
     CustomerEmailsResponse,
 )
-from shared.contracts.client import RequestRefused
+from services.console.staff.request import RequestContext, StaffRequest
 
 _KINDS = ("statements", "credits")
 

@@ -9,10 +9,9 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.screens.customers.screen import unless_missing
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.billing.customers import SWISS
-from shared.contracts.billing.seller import (
+from garant.client import RequestRefused
+from garant.client.billing.customers import SWISS
+from garant.client.billing.seller import (
     ALWAYS,
     GET_SELLER,
     LIST_IBAN_CHANGES,
@@ -23,8 +22,9 @@ from shared.contracts.billing.seller import (
     SellerPreviewResponse,
     SellerResponse,
 )
-from shared.contracts.client import RequestRefused
-from shared.contracts.reading import read
+from garant.client.reading import read
+from services.console.screens.customers.screen import unless_missing
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.user_input.countries import country_names
 from shared.user_input.dates import read_date
 

@@ -9,6 +9,10 @@ from functools import partial
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client.support.backups import GET_BACKUPS, BackupState
+from garant.client.support.inbox import COUNT_SKIPPED_EMAILS
+from garant.client.support.setup import GET_SETUP
+from garant.time import HOUR, SECOND
 from services.console.access.people import Role
 from services.console.lookups.service_health import SERVICES, Metric, ServiceHealth, read_health, read_metrics
 from services.console.screens.system.customer_emails_page import (
@@ -21,11 +25,7 @@ from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from services.console.staff.task import Task, call_if_offered
 from shared.alerts.wording import describe_expiry
-from shared.contracts.support.backups import GET_BACKUPS, BackupState
-from shared.contracts.support.inbox import COUNT_SKIPPED_EMAILS
-from shared.contracts.support.setup import GET_SETUP
 from shared.security.certificate_watch import ALERT, list_expiring
-from shared.time import HOUR, SECOND
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")

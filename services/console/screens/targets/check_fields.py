@@ -9,12 +9,12 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
+from garant.client.reading import takes_json
+from garant.client.status.checks import CheckResponse
+from garant.client.status.targets import TargetResponse
+from garant.events import MAX_CHECKS
 from services.console.pages.forms import Form
 from services.console.screens.targets.check_options import format_options, read_check
-from shared.contracts.reading import takes_json
-from shared.contracts.status.checks import ProbeCheck
-from shared.contracts.status.targets import TargetResponse
-from shared.events import MAX_CHECKS
 from shared.targets.address import check_of_address
 from shared.targets.check_options import COMMON_OPTIONS
 from shared.targets.checks import ParsedCheck, parse_check
@@ -56,7 +56,7 @@ def format_page(check: ParsedCheck) -> str:
 
 
 @takes_json
-def saved_checks(target: TargetResponse | None) -> dict[str, ProbeCheck]:
+def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
     """A target's checks by the prefix of their fields."""
     saved, pages = {}, 0
     for check in target.checks if target else ():
@@ -146,7 +146,7 @@ def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:
     return [*folds, fold(_PING, "ping", "icmp")]
 
 
-def _has_options(form: Form, prefix: str, check: ProbeCheck | None) -> bool:
+def _has_options(form: Form, prefix: str, check: CheckResponse | None) -> bool:
     start = format_options(check)
     return any(
         form.values.get(prefix + one, start[one]) != usual for one, usual in format_options(None).items()
@@ -157,17 +157,17 @@ def _page_prefix(number: int) -> str:
     return _FIRST_PAGE if number == 1 else f"web{number}-"
 
 
-def _page_prefixes(form: Form, saved: dict[str, ProbeCheck]) -> list[str]:
+def _page_prefixes(form: Form, saved: dict[str, CheckResponse]) -> list[str]:
     every = (_page_prefix(number) for number in range(1, MAX_CHECKS + 2))
     return [one for one in every if one == _FIRST_PAGE or one in saved or f"{one}web" in form.values]
 
 
-def _parse_saved(check: ProbeCheck) -> ParsedCheck:
+def _parse_saved(check: CheckResponse) -> ParsedCheck:
     parsed = parse_check(check.check)
     return parsed._replace(path=check.path or parsed.path)
 
 
-def _page_values(check: ProbeCheck | None) -> dict[str, str]:
+def _page_values(check: CheckResponse | None) -> dict[str, str]:
     page = _parse_saved(check) if check else None
     return (
         {"web": page.kind, "page": format_page(page)} if page and page.path else {"web": "https", "page": ""}
@@ -191,7 +191,7 @@ def _is_port(text: str) -> bool:
     return bool(re.fullmatch("[1-9][0-9]{0,4}", text)) and int(text) <= 65_535  # 8,080 is not 8 and 80
 
 
-def _find_replaced(typed: list[str], saved: dict[str, ProbeCheck]) -> dict[str, str]:
+def _find_replaced(typed: list[str], saved: dict[str, CheckResponse]) -> dict[str, str]:
     """The prefix of the port that each new one replaces, where as many were added as removed."""
     added = [one for one in typed if one not in saved]
     removed = [one for one in saved if one.startswith(_NEW_PORTS) and one not in typed]

@@ -9,22 +9,22 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from garant.client.reading import takes_json
+from garant.client.status.checks import CheckResponse, OptionsResponse
+from garant.time import SECOND
 from services.console.pages.forms import Form
-from shared.contracts.reading import takes_json
-from shared.contracts.status.checks import ProbeCheck, ProbeOptions
 from shared.locales.locale import Locale
 from shared.targets import check_options as rules
 from shared.targets.address import read_host
-from shared.time import SECOND
 
 _REDIRECTS = {"": None, "yes": True, "no": False}
 
 
 @takes_json
-def format_options(check: ProbeCheck | None) -> dict[str, str]:
+def format_options(check: CheckResponse | None) -> dict[str, str]:
     """What stands in the fields of a check as the status service has it, by their names without prefix."""
     if check is None or (options := check.options) is None:
-        options = ProbeOptions.model_validate({})
+        options = OptionsResponse.model_validate({})
     return {
         "status": options.status or "",
         "contains": "\n".join(options.contains),
@@ -41,7 +41,7 @@ def format_options(check: ProbeCheck | None) -> dict[str, str]:
 
 
 @takes_json
-def list_options(locale: Locale, check: ProbeCheck) -> list[tuple[str, str]]:
+def list_options(locale: Locale, check: CheckResponse) -> list[tuple[str, str]]:
     """The label and value of each option that a check has."""
     fields = format_options(check)
     lines = [(locale.text("if_failing"), locale.text("required_no"))] if fields["required"] == "no" else []
@@ -55,7 +55,7 @@ def list_options(locale: Locale, check: ProbeCheck) -> list[tuple[str, str]]:
 
 @takes_json
 def read_check(
-    form: Form, prefix: str, name: str, before: ProbeCheck | None, interval_s: int
+    form: Form, prefix: str, name: str, before: CheckResponse | None, interval_s: int
 ) -> dict[str, Any]:
     """The check `name` as the status service takes it. `before` is what its fields began with."""
     start = format_options(before)

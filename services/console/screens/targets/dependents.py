@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from garant.client.billing.subscriptions import LIST_DEPENDENTS, TargetDependentsResponse
 from services.console.staff.request import RequestContext
-from shared.contracts.billing.subscriptions import LIST_DEPENDENTS, TargetDependentsResponse
 
 
 def read_dependents(

@@ -9,6 +9,7 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec.structs import asdict
 
+from garant.errors import OperatorError
 from services.console.access.people import Role
 from services.console.background.outage_imports import OutageImports
 from services.console.pages.forms import describe_unreadable
@@ -19,7 +20,6 @@ from services.sla.audit.outage_import.problems import SHOWN_MOST, ImportRefused,
 from services.sla.audit.outage_import.run import preview_import
 from services.sla.audit.outage_import.table import Observations, read_outages
 from services.sla.audit.outage_import.targets import read_known_targets
-from shared.errors import OperatorError
 from shared.locales.locale import Locale
 from shared.user_input.dates import read_moment
 from shared.user_input.errors import UnreadableValue

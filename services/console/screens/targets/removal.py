@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.client.status.targets import GET_TARGET
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.staff.request import StaffRequest
-from shared.contracts.status.targets import GET_TARGET
 
 _NAMED_MOST = 1_000
 

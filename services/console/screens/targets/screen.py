@@ -6,11 +6,11 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
+from garant.client import quote_path
+from garant.client.reading import takes_json
+from garant.client.status.targets import ResultResponse
 from services.console.screens.targets.reasons import explain_reason
 from services.console.staff.screen import Screen
-from shared.contracts.client import quote_path
-from shared.contracts.reading import takes_json
-from shared.contracts.status.targets import ResultResponse
 from shared.locales.locale import Locale
 
 SCREEN = Screen("targets", position=6, shortcut="s")

@@ -7,6 +7,12 @@ from datetime import datetime
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client import RequestRefused, quote_path
+from garant.client.status.budgets import LIST_BUDGET_CAUSES
+from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
+from garant.errors import OperatorError
+from garant.events import State
+from garant.time import format_instant, parse_instant
 from services.console.access.people import Role
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment
@@ -17,12 +23,6 @@ from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
-from shared.contracts.client import RequestRefused, quote_path
-from shared.contracts.status.budgets import LIST_BUDGET_CAUSES
-from shared.contracts.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
-from shared.errors import OperatorError
-from shared.events import State
-from shared.time import format_instant, parse_instant
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
 

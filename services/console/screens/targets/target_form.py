@@ -7,6 +7,16 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.client.status.targets import (
+    ADD_TARGET,
+    BEGIN_TRIAL,
+    CHANGE_TARGET,
+    GET_PROBING,
+    GET_TARGET,
+    LIST_TARGETS,
+    TargetDetailsResponse,
+)
+from garant.time import DAY, MINUTE, SECOND, parse_instant
 from services.console.access.people import Role
 from services.console.pages.forms import Form
 from services.console.screens.targets.check_fields import (
@@ -20,19 +30,9 @@ from services.console.screens.targets.check_fields import (
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.status.targets import (
-    ADD_TARGET,
-    BEGIN_TRIAL,
-    CHANGE_TARGET,
-    GET_PROBING,
-    GET_TARGET,
-    LIST_TARGETS,
-    TargetDetailsResponse,
-)
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check
-from shared.time import DAY, MINUTE, SECOND, parse_instant
 from shared.user_input.errors import UnreadableValue
 
 _INTERVALS = (10, 30, 60, 300)

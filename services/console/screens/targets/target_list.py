@@ -7,11 +7,11 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.client.status.targets import GET_PROBING, LIST_TARGETS
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, STATES, address_of, summarize_results
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from shared.contracts.status.targets import GET_PROBING, LIST_TARGETS
 
 _SHOWN_MOST = 50
 

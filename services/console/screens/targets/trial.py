@@ -7,10 +7,10 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client.status.targets import GET_TRIAL
+from garant.time import SECOND
 from services.console.screens.targets.screen import SCREEN, Finding, describe_result
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.status.targets import GET_TRIAL
-from shared.time import SECOND
 
 _PATIENCE_MS = 30 * SECOND
 """A location that says nothing for so long has no agent."""

@@ -10,12 +10,12 @@ import msgspec
 from msgspec import NODEFAULT, Struct
 from msgspec.structs import replace
 
+from garant.terms import Plan, unpack_type
 from services.console.screens.terms import field_values
 from services.console.screens.terms.field_values import Kind
 from shared.locales.locale import Locale
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import TermsField, fields_of
-from shared.terms.model import Plan, unpack_type
 from shared.user_input.terms_values import format_decimal
 
 _WIDGETS = {

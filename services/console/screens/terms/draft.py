@@ -12,6 +12,11 @@ import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client import RequestRefused
+from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
+from garant.events import TermsPublished
+from garant.money import format_amount
+from garant.terms import BUILT_IN_VERSION, WEEKDAYS
 from services.console.access.people import Role
 from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
 from services.console.screens.terms.controls import CONTROLS
@@ -42,19 +47,10 @@ from services.console.screens.terms.wording import describe_differences, describ
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison, sum_optional_figures
 from shared.calendar import add_months, list_zones, local_date, month_of
-from shared.contracts.client import RequestRefused
-from shared.contracts.status.terms import (
-    LIST_TERMS,
-    PUBLISH_TERMS,
-    TermsResponse,
-)
-from shared.events import TermsPublished
-from shared.money import format_amount
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
 from shared.terms.fields.lookup import all_fields
-from shared.terms.model import BUILT_IN_VERSION, WEEKDAYS
 from shared.terms.versions import no_terms
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day

@@ -11,16 +11,16 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
+from garant.terms import check_range
+from garant.text import clean_text
+from garant.time import HOUR
 from services.console.pages.forms import Form
 from shared.terms.fields.lookup import field_at
-from shared.terms.model import check_range
-from shared.time import HOUR
 from shared.user_input import terms_values as values
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.holiday_lines import Holiday, find_order, format_holiday, read_holiday
 from shared.user_input.numbers import read_currency, read_whole_number
-from shared.user_input.words import clean_text
 
 Number = TypeVar("Number", int, Decimal)
 

@@ -9,13 +9,13 @@ from hashlib import sha256
 import msgspec
 from msgspec import UNSET, Struct
 
+from garant.events import TermsPublished
+from garant.terms import Allowances, FirstResponseTerms
 from services.console.screens.terms.wording import describe_value, find_label, name_plans
-from shared.events import TermsPublished
 from shared.locales.locale import Locale
 from shared.terms.drafts.preview import Preview, Row
 from shared.terms.fields.kinds import describe_hours
 from shared.terms.fields.lookup import field_at
-from shared.terms.model import Allowances, FirstResponseTerms
 
 _SECTIONS = (
     "general",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from garant.terms import NEXT_BUSINESS_DAY, Allowances, Interval
 from services.console.pages.forms import Form
 from services.console.screens.terms.controls import CONTROLS, Control
 from services.console.screens.terms.field_values import (
@@ -17,7 +18,6 @@ from services.console.screens.terms.field_values import (
     write_field,
 )
 from shared.terms.fields import kinds
-from shared.terms.model import NEXT_BUSINESS_DAY, Allowances, Interval
 
 Section = dict[str, Any]
 """As the API has it."""

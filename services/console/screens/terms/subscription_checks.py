@@ -6,12 +6,9 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.reading import takes_json
-from shared.contracts.status.terms import (
-    CHECK_SUBSCRIPTIONS,
-    TermsResponse,
-)
+from garant.client import RequestRefused, ServiceClient
+from garant.client.reading import takes_json
+from garant.client.status.terms import CHECK_SUBSCRIPTIONS, TermsResponse
 from shared.terms.drafts.preview import find_version_on, terms_in
 
 _NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))

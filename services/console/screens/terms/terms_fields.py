@@ -12,17 +12,13 @@ from typing import Any
 
 import msgspec
 
+from garant.client import RequestRefused
+from garant.terms import BUILT_IN, Plan
 from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
 from services.console.screens.terms.followed_fields import FOLLOWABLE, Followed, find_followed, follow_base
-from services.console.screens.terms.section_fields import (
-    SECTIONS,
-    read_section,
-    write_section,
-)
-from shared.contracts.client import RequestRefused
+from services.console.screens.terms.section_fields import SECTIONS, read_section, write_section
 from shared.terms.fields.lookup import field_at
-from shared.terms.model import BUILT_IN, Plan
 
 PLANS_MOST = field_at("plans").max_length
 _HIDDEN = re.compile(r"base|follows|open_plan|plan-\d+|.*_exact")

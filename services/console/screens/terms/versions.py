@@ -8,6 +8,8 @@ from functools import partial
 from fastapi.responses import Response
 from msgspec import Struct
 
+from garant.client.status.terms import LIST_TERMS, TermsResponse
+from garant.terms import BUILT_IN, HolidayHours, Terms, Week
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.wording import (
     HEADINGS,
@@ -18,13 +20,8 @@ from services.console.screens.terms.wording import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
-from shared.contracts.status.terms import (
-    LIST_TERMS,
-    TermsResponse,
-)
 from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
-from shared.terms.model import BUILT_IN, HolidayHours, Terms, Week
 from shared.user_input.holiday_lines import date_and_hours
 
 _HOLIDAYS_NOTICE = timedelta(days=90)

@@ -8,22 +8,11 @@ from typing import Any
 
 from msgspec import UNSET, Struct, convert, structs
 
+from garant.terms import WEEKDAYS, Plan, SupportTerms, Week
 from services.console.screens.terms.followed_fields import FOLLOWABLE
 from shared.locales.locale import Locale
 from shared.terms.fields import kinds
-from shared.terms.fields.lookup import (
-    TermsField,
-    field_at,
-    fields_along,
-    fields_of,
-    values_in,
-)
-from shared.terms.model import (
-    WEEKDAYS,
-    Plan,
-    SupportTerms,
-    Week,
-)
+from shared.terms.fields.lookup import TermsField, field_at, fields_along, fields_of, values_in
 
 HEADINGS = {name: section.heading for name, section in fields_of(Plan).items()}
 _NAMED_MOST = 5

@@ -6,9 +6,9 @@ from typing import Literal
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from shared.contracts.client import quote_path
 
 PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp")
 _SHOWN = (*PICTURES, "text/plain")

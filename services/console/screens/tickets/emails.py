@@ -7,12 +7,12 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.client.support.inbox import LIST_MESSAGES
+from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
 from services.console.access.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, name_choices
 from services.console.staff.request import StaffRequest
-from shared.contracts.support.inbox import LIST_MESSAGES
-from shared.contracts.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
 
 _SHOWN_MOST = 50
 _STATES = (

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
+from garant.client.support.contacts import LIST_CONTACTS, Contact
+from garant.client.support.tickets import GET_LIMITS, LIST_TICKETS, OPEN_TICKET, RESPOND
+from garant.time import Instant, format_instant
 from services.console.access.people import Role
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices, read_past_moment
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from shared.contracts.client import quote_path
-from shared.contracts.support.contacts import LIST_CONTACTS, Contact
-from shared.contracts.support.tickets import GET_LIMITS, LIST_TICKETS, OPEN_TICKET, RESPOND
-from shared.time import Instant, format_instant
 from shared.user_input.words import matches
 
 _ADDRESS = "/tickets/new"

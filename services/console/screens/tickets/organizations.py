@@ -8,12 +8,8 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
-from services.console.screens.tickets.screen import SCREEN
-from services.console.staff.request import StaffRequest
-from services.console.staff.task import Task
-from shared.contracts.billing.customers import LIST_CUSTOMERS
-from shared.contracts.support.help_desks import (
+from garant.client.billing.customers import LIST_CUSTOMERS
+from garant.client.support.help_desks import (
     GET_HELP_DESKS,
     LIST_ORGANIZATIONS,
     MATCH_ORGANIZATION,
@@ -21,6 +17,10 @@ from shared.contracts.support.help_desks import (
     HelpDeskStatus,
     Organization,
 )
+from services.console.access.people import Role
+from services.console.screens.tickets.screen import SCREEN
+from services.console.staff.request import StaffRequest
+from services.console.staff.task import Task
 from shared.user_input.words import fold_text, word_keys
 
 _ADDRESS = "/tickets/organizations"

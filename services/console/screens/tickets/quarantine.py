@@ -6,14 +6,10 @@ from functools import partial
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
-from services.console.screens.tickets.attachments import PICTURES
-from services.console.screens.tickets.screen import SCREEN, SEVERITIES, name_choices, read_customer
-from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.client import quote_path
-from shared.contracts.endpoint import Endpoint
-from shared.contracts.support.contacts import LIST_CONTACTS
-from shared.contracts.support.inbox import (
+from garant.client import quote_path
+from garant.client.endpoint import Endpoint
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.client.support.inbox import (
     DISCARD_EMAIL,
     DISCARD_SENDER,
     GET_MESSAGE,
@@ -21,6 +17,10 @@ from shared.contracts.support.inbox import (
     RELEASE_EMAIL,
     MessageWithText,
 )
+from services.console.access.people import Role
+from services.console.screens.tickets.attachments import PICTURES
+from services.console.screens.tickets.screen import SCREEN, SEVERITIES, name_choices, read_customer
+from services.console.staff.request import RequestContext, StaffRequest
 
 _ADDRESS = "/tickets/quarantine"
 _REASONS = {

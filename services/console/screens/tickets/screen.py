@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from garant.time import MINUTE
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 from shared.locales.locale import Locale
-from shared.time import MINUTE
 
 SCREEN = Screen("tickets", position=1, shortcut="t")
 

@@ -8,25 +8,11 @@ from typing import Any, Literal
 
 from fastapi.responses import Response
 
-from services.console.access.people import LOCAL_PEOPLE, Role
-from services.console.screens.tickets.attachments import PICTURES
-from services.console.screens.tickets.screen import (
-    KINDS,
-    SCREEN,
-    SEVERITIES,
-    name_choices,
-    read_customer,
-    read_past_moment,
-)
-from services.console.screens.tickets.timeline import read_timeline
-from services.console.staff.request import RequestContext, StaffRequest
-from services.console.staff.task import call_if_offered
-from shared.calendar import day_start, local_date
-from shared.contracts.billing.credits import GET_CREDIT, CreditRecordResponse
-from shared.contracts.client import RequestRefused, quote_path
-from shared.contracts.status.account_month import GET_TICKET_CHANGES
-from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
-from shared.contracts.support.tickets import (
+from garant.client import RequestRefused, quote_path
+from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
+from garant.client.status.account_month import GET_TICKET_CHANGES
+from garant.client.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
+from garant.client.support.tickets import (
     ADD_NOTE,
     ASSIGN_TICKET,
     CHANGE_SEVERITY,
@@ -45,7 +31,21 @@ from shared.contracts.support.tickets import (
     Ticket,
     TicketDetails,
 )
-from shared.time import HOUR, MINUTE, Instant, format_instant
+from garant.time import HOUR, MINUTE, Instant, format_instant
+from services.console.access.people import LOCAL_PEOPLE, Role
+from services.console.screens.tickets.attachments import PICTURES
+from services.console.screens.tickets.screen import (
+    KINDS,
+    SCREEN,
+    SEVERITIES,
+    name_choices,
+    read_customer,
+    read_past_moment,
+)
+from services.console.screens.tickets.timeline import read_timeline
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.task import call_if_offered
+from shared.calendar import day_start, local_date
 
 _MINUTES_MOST = 1_440
 _MERGEABLE_MOST = 10

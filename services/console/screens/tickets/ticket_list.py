@@ -8,13 +8,13 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
+from garant.client.support.help_desks import GET_HELP_DESKS
+from garant.client.support.tickets import COUNT_TICKETS, LIST_TICKETS
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from services.console.staff.task import call_if_offered
-from shared.contracts.client import quote_path
-from shared.contracts.support.help_desks import GET_HELP_DESKS
-from shared.contracts.support.tickets import COUNT_TICKETS, LIST_TICKETS
 
 _SHOWN_MOST = 50
 _CUSTOMERS_MOST = 3

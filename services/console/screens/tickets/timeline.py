@@ -9,9 +9,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-from shared.contracts.reading import takes_json
-from shared.contracts.support.inbox import Attachment
-from shared.contracts.support.tickets import TicketDetails
+from garant.client.reading import takes_json
+from garant.client.support.inbox import Attachment
+from garant.client.support.tickets import TicketDetails
 
 _FOOTER = "\n\n--\n"
 """What support writes below every answer."""

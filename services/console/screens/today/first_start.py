@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fastapi.responses import Response
 
+from garant.client.support.profile import UPDATE_PROFILE
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.staff.request import RequestContext
 from shared.calendar import list_zones
-from shared.contracts.support.profile import UPDATE_PROFILE
 from shared.locales.locale import LANGUAGES
 from shared.profile.region import list_country_zones, suggest_settings
 from shared.user_input.countries import country_names

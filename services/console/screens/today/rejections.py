@@ -7,12 +7,12 @@ from urllib.parse import urlencode
 
 from msgspec import Struct
 
+from garant.client import ServiceAway
+from garant.client.reading import read
+from garant.client.support.rejections import LIST_REJECTIONS, Rejection
 from services.console.access.people import Role
 from services.console.lookups.batch import Batch
 from services.console.staff.request import RequestContext
-from shared.contracts.client import ServiceAway
-from shared.contracts.reading import read
-from shared.contracts.support.rejections import LIST_REJECTIONS, Rejection
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES
 
 ROLES = (Role.OPERATIONS, Role.BILLING, Role.SUPPORT)

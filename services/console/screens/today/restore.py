@@ -7,14 +7,14 @@ from collections.abc import Iterator
 
 from fastapi.responses import Response
 
+from garant.client.billing import invoices
+from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS, BackupState
+from garant.client.support.contacts import LIST_CONTACTS
+from garant.client.support.staff import LIST_STAFF
+from garant.money import Amount, format_amount, parse_amount
 from services.console.screens.system.system import describe_backup
 from services.console.staff.request import StaffRequest
 from services.console.staff.task import Task
-from shared.contracts.billing import invoices
-from shared.contracts.support.backups import CONFIRM_REVIEW, GET_BACKUPS, BackupState
-from shared.contracts.support.contacts import LIST_CONTACTS
-from shared.contracts.support.staff import LIST_STAFF
-from shared.money import Amount, format_amount, parse_amount
 
 
 def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: bool) -> Iterator[Task]:

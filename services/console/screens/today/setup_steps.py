@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
+from garant.client.billing.overview import Overview
+from garant.client.billing.seller import SellerResponse
+from garant.client.reading import takes_json
+from garant.client.status.terms import TermsResponse
+from garant.client.support.setup import SetupResponse
 from services.console.access.people import Role
-from shared.contracts.billing.overview import Overview
-from shared.contracts.billing.seller import SellerResponse
-from shared.contracts.reading import takes_json
-from shared.contracts.status.terms import TermsResponse
-from shared.contracts.support.setup import SetupResponse
 from shared.runtime.demonstration import DEMO_VERSIONS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)

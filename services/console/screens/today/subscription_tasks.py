@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from garant.client import quote_path
+from garant.client.billing.overview import BlockedInvoices, Dependents, ImportedInvoices
+from garant.client.billing.stripe_sync import StripeSync
+from garant.client.reading import read, takes_json
 from services.console.staff.request import RequestContext
 from services.console.staff.task import Task
-from shared.contracts.billing.overview import BlockedInvoices, Dependents, ImportedInvoices
-from shared.contracts.billing.stripe_sync import StripeSync
-from shared.contracts.client import quote_path
-from shared.contracts.reading import read, takes_json
 
 
 class Unmeasured(Dependents):

@@ -6,6 +6,39 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from fastapi.responses import Response
 
+from garant.client import quote_path
+from garant.client.batch import BatchedResponse
+from garant.client.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
+from garant.client.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoiceResponse
+from garant.client.billing.overview import GET_OVERVIEW, Overview
+from garant.client.billing.seller import GET_SELLER
+from garant.client.billing.transfers import LIST_TRANSFERS, TransferResponse
+from garant.client.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
+from garant.client.status.incidents import LIST_INCIDENTS, IncidentResponse
+from garant.client.status.targets import (
+    GET_MEASURING,
+    GET_MEASURING_PROBLEMS,
+    LIST_TARGETS,
+    MeasuringProblems,
+    TargetResponse,
+)
+from garant.client.status.terms import LIST_TERMS
+from garant.client.support.backups import GET_BACKUPS
+from garant.client.support.help_desks import GET_HELP_DESKS
+from garant.client.support.inbox import LIST_QUARANTINE, MessageWithText
+from garant.client.support.outbox import ListedEmail
+from garant.client.support.profile import GET_PROFILE
+from garant.client.support.rejections import RESOLVE_REJECTIONS
+from garant.client.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
+from garant.client.support.ticket_groups import group_tickets
+from garant.client.support.tickets import Ticket
+from garant.client.support.worklist import (
+    GET_OPEN_TICKETS,
+    GET_TICKET_GROUPS,
+    LIST_UNDELIVERED_EMAILS,
+    TicketGroup,
+)
+from garant.time import parse_instant
 from services.console.access.people import Role
 from services.console.lookups.batch import IF_OFFERED, Batch
 from services.console.lookups.budgets import NO_BUDGETS, TIGHT, BudgetWording, address_of_cause
@@ -29,40 +62,7 @@ from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task, call_if_offered
 from shared.calendar import local_date
-from shared.contracts.batch import BatchedResponse
-from shared.contracts.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
-from shared.contracts.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoiceResponse
-from shared.contracts.billing.overview import GET_OVERVIEW, Overview
-from shared.contracts.billing.seller import GET_SELLER
-from shared.contracts.billing.transfers import LIST_TRANSFERS, TransferResponse
-from shared.contracts.client import quote_path
-from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
-from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
-from shared.contracts.status.targets import (
-    GET_MEASURING,
-    GET_MEASURING_PROBLEMS,
-    LIST_TARGETS,
-    MeasuringProblems,
-    TargetResponse,
-)
-from shared.contracts.status.terms import LIST_TERMS
-from shared.contracts.support.backups import GET_BACKUPS
-from shared.contracts.support.help_desks import GET_HELP_DESKS
-from shared.contracts.support.inbox import LIST_QUARANTINE, MessageWithText
-from shared.contracts.support.outbox import ListedEmail
-from shared.contracts.support.profile import GET_PROFILE
-from shared.contracts.support.rejections import RESOLVE_REJECTIONS
-from shared.contracts.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
-from shared.contracts.support.ticket_groups import group_tickets
-from shared.contracts.support.tickets import Ticket
-from shared.contracts.support.worklist import (
-    GET_OPEN_TICKETS,
-    GET_TICKET_GROUPS,
-    LIST_UNDELIVERED_EMAILS,
-    TicketGroup,
-)
 from shared.profile.region import needs_own_terms
-from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")
 SCREEN.get("/restore")(restore.show_review)

@@ -8,6 +8,9 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant import events
+from garant.events.codec import decode_entry_with_event
+from garant.time import Instant
 from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.projections.engine.held_corrections import HeldEvent
 from services.sla.projections.engine.history import History
@@ -17,9 +20,6 @@ from services.sla.projections.measures.timeline import NEVER
 from services.sla.runtime.journal import Journal
 from services.sla.runtime.journal_entries import RULES
 from services.sla.runtime.journal_routing import JournalRoutes
-from shared import events
-from shared.events.codec import decode_entry_with_event
-from shared.time import Instant
 from shared.topics import SUBSCRIPTION_EVENTS
 
 

@@ -8,8 +8,9 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from garant import events
 from services.sla.audit.evidence.account_history import AccountHistory, Line, replay_contracts
-from shared import calendar, events
+from shared import calendar
 
 
 def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:

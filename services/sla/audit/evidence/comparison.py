@@ -14,6 +14,13 @@ from typing import NamedTuple
 from msgspec import Raw
 from msgspec.structs import replace
 
+from garant import events
+from garant.client.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
+from garant.errors import OperatorError
+from garant.events import ReplayLine
+from garant.events.codec import decode_event, encode
+from garant.money import format_amount
+from garant.time import DAY, HOUR, Instant
 from services.sla.audit.evidence.signed_files import SignedFile, apply_lines
 from services.sla.audit.format_values import format_local_time
 from services.sla.figures.monthly_list import list_month
@@ -25,15 +32,8 @@ from services.sla.projections.measures.availability import (
     availability_between,
 )
 from services.sla.projections.measures.timeline import Timeline, record_state
-from shared import events
 from shared.calendar import local_date
-from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
-from shared.errors import OperatorError
-from shared.events import ReplayLine
-from shared.events.codec import decode_event, encode
 from shared.locales.durations import format_duration
-from shared.money import format_amount
-from shared.time import DAY, HOUR, Instant
 
 _THINNED = events.ClockAdvanced | events.TargetObserved | events.TargetsObserved
 _WIDENING = (

@@ -5,8 +5,8 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 
+from garant.events import State
 from services.sla.projections.measures.timeline import Timeline, record_state
-from shared.events import State
 
 
 class EdgeStates:

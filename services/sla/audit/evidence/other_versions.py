@@ -11,15 +11,15 @@ from datetime import date
 
 from msgspec.structs import asdict, replace
 
+from garant.client.status.monthly_list import SignedOutage
+from garant.events import ReplayLine
+from garant.events.codec import decode_event
+from garant.time import DAY, HOUR, Instant
 from services.sla.audit.evidence.comparison import ZONE_SHIFT_MS, Change, find_revised
 from services.sla.audit.evidence.signed_files import SignedFile, apply_lines
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from shared.calendar import day_start, tzdata_version
-from shared.contracts.status.monthly_list import SignedOutage
-from shared.events import ReplayLine
-from shared.events.codec import decode_event
-from shared.time import DAY, HOUR, Instant
 
 
 def explain_by_versions(earlier: SignedFile, later: SignedFile, changes: Sequence[Change]) -> str | None:

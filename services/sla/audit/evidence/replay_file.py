@@ -8,6 +8,11 @@ from itertools import groupby
 
 from msgspec import Raw, Struct
 
+from garant import events
+from garant.errors import OperatorError
+from garant.events.codec import decode_line, encode, encode_entry
+from garant.events.count_batches import batch_counts
+from garant.time import Instant
 from services.sla.audit.evidence.account_history import (
     Line,
     StatedLine,
@@ -23,13 +28,8 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.runtime.journal import Journal, KafkaJournal
-from shared import events
 from shared.calendar import tzdata_version
-from shared.errors import OperatorError
-from shared.events.codec import decode_line, encode, encode_entry
-from shared.events.count_batches import batch_counts
 from shared.settings import KafkaSettings
-from shared.time import Instant
 
 MEDIA_TYPE = "application/jsonl"
 _MAX_DIFFERENCES = 5

@@ -6,8 +6,8 @@ from datetime import date
 
 from msgspec import Struct
 
+from garant import events
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared import events
 
 
 class Results(Struct):

@@ -12,13 +12,13 @@ from msgspec import Meta, Struct, json
 from msgspec.structs import asdict
 from pypdf import PdfReader
 
+from garant.client.status.monthly_list import ATTACHMENT, TZDATA_VERSION, MonthlyList
+from garant.errors import OperatorError
+from garant.events import EventRejected, ReplayLine
+from garant.events.codec import decode_line, encode_entry
 from services.sla.figures.monthly_list import list_month
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from shared.contracts.status.monthly_list import ATTACHMENT, TZDATA_VERSION, MonthlyList
-from shared.errors import OperatorError
-from shared.events import EventRejected, ReplayLine
-from shared.events.codec import decode_line, encode_entry
 from shared.security.signatures import BadSignature, verify
 from shared.user_input.text_files import decode_text
 

@@ -14,6 +14,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from garant import events
+from garant.events.codec import decode_entry, decode_entry_with_event
+from garant.events.origin import ORIGIN
+from garant.time import HOUR, Instant
 from services.sla.audit.evidence.account_history import AccountHistory, Line, StatedLine, replay_contracts
 from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
@@ -24,10 +28,6 @@ from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER, add_correction
 from services.sla.runtime.journal import Journal
-from shared import events
-from shared.events.codec import decode_entry, decode_entry_with_event
-from shared.kafka.cloudevents import ORIGIN
-from shared.time import HOUR, Instant
 
 Spans = list[tuple[int, int]]
 _Maintenance = events.MaintenanceAnnounced | events.MaintenanceCancelled

@@ -8,11 +8,11 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.errors import OperatorError
+from garant.events import Credit
+from garant.money import format_amount, round_half_up
 from services.sla.audit.format_values import format_fraction
-from shared.errors import OperatorError
-from shared.events import Credit
 from shared.locales.durations import format_duration
-from shared.money import format_amount, round_half_up
 from shared.terms.credit_periods import is_quarter
 
 _CAP_SCOPES = {

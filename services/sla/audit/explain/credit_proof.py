@@ -7,6 +7,9 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from garant.events import CreditGranted
+from garant.events.restatements import encode_without_digest
+from garant.money import format_amount
 from services.sla.audit.explain.explanation import CreditNotInJournal, Explanation
 from services.sla.audit.explain.present_explanation import explain_present
 from services.sla.audit.explain.ungranted_credit import find_ungranted
@@ -25,11 +28,8 @@ from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.engine.history import History
 from services.sla.runtime.journal import KafkaJournal
 from services.sla.runtime.newer_python import find_divergence
-from shared.events import CreditGranted
-from shared.events.restatements import encode_without_digest
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.permissions import PermissionMissing
-from shared.money import format_amount
 from shared.settings import KafkaSettings
 from shared.topics import REJECTED
 

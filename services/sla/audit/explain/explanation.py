@@ -12,6 +12,13 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant import events
+from garant.client.status.late_facts import LateFact
+from garant.errors import OperatorError
+from garant.events import Credit
+from garant.events.codec import encode
+from garant.terms import Terms
+from garant.time import HOUR, Instant, parse_instant
 from services.sla.audit.explain.calculation import CalculationStep, calculation_steps
 from services.sla.audit.explain.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
 from services.sla.audit.explain.late_ticket import TicketLateness, find_lateness
@@ -38,17 +45,10 @@ from services.sla.projections.measures.standing_windows import standing_time
 from services.sla.projections.measures.subscriptions import MonthFigures
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.promises.outages import Outage, find_outages, terms_of_outage
-from shared import events
 from shared.calendar import day_start, local_date
-from shared.contracts.status.late_facts import LateFact
-from shared.errors import OperatorError
-from shared.events import Credit
-from shared.events.codec import encode
 from shared.terms.credit_periods import period_dates
-from shared.terms.model import Terms
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.terms.versions import TermsVersion
-from shared.time import HOUR, Instant, parse_instant
 
 CONTEXT = HOUR
 """How much time before and after an outage is shown (ms)."""

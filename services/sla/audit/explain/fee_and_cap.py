@@ -8,14 +8,14 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.events import Credit
+from garant.money import Amount
 from services.sla.audit.recalculation import key_of
 from services.sla.figures.period_figures import month_of_period
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.fees import fee_parts
 from shared.calendar import day_start, next_month, term_of
-from shared.events import Credit
-from shared.money import Amount
 from shared.terms.credit_periods import is_credit_promised, period_dates
 
 _DAY = timedelta(days=1)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.events import Credit
+from garant.time import Instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import TicketEnding
-from shared.events import Credit
 from shared.terms.versions import TermsVersion
-from shared.time import Instant
 
 
 class TicketLateness(Struct, frozen=True):

@@ -8,13 +8,13 @@ from itertools import groupby, pairwise
 
 from msgspec import Struct
 
+from garant.events import ProbeResult
+from garant.time import DAY, MINUTE, Instant
 from services.sla.audit.explain.explanation import CONTEXT, Explanation
 from services.sla.audit.explain.probe_evidence import probe_origin, results_in
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
-from shared.events import ProbeResult
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_partition
 from shared.settings import KafkaSettings
-from shared.time import DAY, MINUTE, Instant
 from shared.topics import PROBE_RESULTS
 
 _STEPS = 400

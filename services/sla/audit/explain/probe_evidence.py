@@ -9,15 +9,15 @@ from typing import Any, Protocol
 
 from msgspec import Struct
 
+from garant.events import ProbeResult, ProbeResults, TargetStateChanged
+from garant.events.codec import Undecodable, decode_probe_event
+from garant.events.origin import Origin, parse_origin
+from garant.time import DAY, Instant
 from services.sla.checkpoints.credit_revisions import JournalledEvent
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
-from shared.events import ProbeResult, ProbeResults, TargetStateChanged
-from shared.events.codec import Undecodable, decode_probe_event
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
-from shared.kafka.cloudevents import Origin, parse_origin
 from shared.settings import KafkaSettings
-from shared.time import DAY, Instant
 from shared.topics import PROBE_RESULTS, Topic
 
 MAX_CHANGES = 12

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.locales.locale import Language
-from shared.terms.fields.lookup import used_options
-from shared.terms.model import (
+from garant.terms import (
     BUILT_IN,
     Exact,
     LateCredit,
@@ -17,6 +15,8 @@ from shared.terms.model import (
     Tiers,
     UptimeTerms,
 )
+from shared.locales.locale import Language
+from shared.terms.fields.lookup import used_options
 from shared.terms.versions import TermsVersion
 from shared.terms.wording import describe
 from shared.terms.wording.sections import Block, Paragraph

@@ -13,6 +13,9 @@ import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.client.status.late_facts import LateFact
+from garant.events import Credit
+from garant.time import DAY, parse_instant
 from services.sla.audit.explain.credit_proof import explain_divergence, explain_from_checkpoints
 from services.sla.audit.explain.explanation import Explanation, explain_credit
 from services.sla.audit.explain.location_results import LocationResults, find_location_results
@@ -31,12 +34,9 @@ from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.runtime.journal import KafkaJournal
 from services.sla.runtime.sla_snapshots import restore_history
 from shared.calendar import day_start
-from shared.contracts.status.late_facts import LateFact
-from shared.events import Credit
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import period_dates
-from shared.time import DAY, parse_instant
 from shared.topics import JOURNAL
 
 log = structlog.get_logger()

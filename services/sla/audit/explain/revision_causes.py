@@ -6,6 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
+from garant import events
+from garant.events import Credit
+from garant.money import Amount
+from garant.time import DAY, Instant, format_instant
 from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit
 from services.sla.projections.engine.held_corrections import HeldEvent
 from services.sla.projections.measures.availability import SubscriptionView
@@ -13,10 +17,6 @@ from services.sla.projections.measures.spans import by_month
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.uptime import closes_at
-from shared import events
-from shared.events import Credit
-from shared.money import Amount
-from shared.time import DAY, Instant, format_instant
 
 _MOST_OUTAGES = 3
 """So many of an import's outages are named."""

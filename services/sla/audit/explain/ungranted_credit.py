@@ -5,13 +5,13 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
+from garant.errors import OperatorError
+from garant.money import format_amount
 from services.sla.audit.explain.calculation import describe_limit
 from services.sla.audit.explain.fee_and_cap import derive_cap
 from services.sla.audit.present_history import open_histories
 from services.sla.audit.recalculation import recalculate
 from services.sla.projections.measures.availability import SubscriptionView
-from shared.errors import OperatorError
-from shared.money import format_amount
 from shared.settings import KafkaSettings
 
 

@@ -11,10 +11,10 @@ from statistics import median_low
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events import State
+from garant.time import DAY, HOUR, MINUTE
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import Problem
-from shared.events import State
-from shared.time import DAY, HOUR, MINUTE
 
 _RETRY_MS = 10 * MINUTE
 """Within this time a second "down" confirms the first, in any log."""

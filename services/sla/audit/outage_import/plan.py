@@ -15,13 +15,13 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events import ImportBatch, State
+from garant.time import DAY, HOUR
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
-from shared.events import ImportBatch, State
 from shared.terms.versions import TermsVersions
-from shared.time import DAY, HOUR
 
 CorrectionKey = tuple[str, int, int, int]
 """Target, start, end, and when it was stated."""

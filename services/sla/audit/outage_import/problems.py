@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import asdict
 
-from shared.errors import OperatorError
+from garant.errors import OperatorError
 from shared.user_input.errors import UnreadableValue
 
 SHOWN_MOST = 50

@@ -9,6 +9,12 @@ from hashlib import sha256
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
+from garant.client import ServiceClient
+from garant.client.status.targets import IMPORT_CORRECTIONS
+from garant.errors import OperatorError
+from garant.events import DowntimeCorrected
+from garant.events.codec import Undecodable, decode_event, encode
+from garant.time import DAY, Instant, format_instant
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
 from services.sla.audit.outage_import.batches import divide_into_batches
@@ -16,14 +22,8 @@ from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, Obs
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.runtime.journal import KafkaJournal, has_reached_rules
-from shared.contracts.client import ServiceClient
-from shared.contracts.status.targets import IMPORT_CORRECTIONS
-from shared.errors import OperatorError
-from shared.events import DowntimeCorrected
-from shared.events.codec import Undecodable, decode_event, encode
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_topic
 from shared.settings import KafkaSettings
-from shared.time import DAY, Instant, format_instant
 from shared.topics import UPTIME_CHANGES
 
 _AT_ONCE = 50

@@ -14,11 +14,11 @@ from typing import TypeVar
 
 from msgspec import Struct
 
+from garant.events import State
 from services.sla.audit.outage_import.entries import Entry, end_log_entries, join_entries
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
 from services.sla.audit.outage_import.targets import KnownTargets
-from shared.events import State
 from shared.user_input.dates import find_date_order, read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.status.targets import GET_TARGET, LIST_TARGETS
 from services.sla.audit.outage_import.problems import Problem
-from shared.contracts.client import RequestRefused, ServiceClient
-from shared.contracts.status.targets import GET_TARGET, LIST_TARGETS
 from shared.targets.checks import TARGET
 from shared.targets.names import TargetNames
 

@@ -10,6 +10,8 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from garant.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
+from garant.money import Amount
 from services.sla.projections.engine.findings import Findings, review_since
 from services.sla.projections.measures.availability import SubscriptionView, TermsUse, month_bounds
 from services.sla.projections.measures.credit_amounts import CreditAmount, no_credit
@@ -40,8 +42,6 @@ from services.sla.projections.promises.outages import outage_credit, terms_of_ou
 from services.sla.projections.promises.termination import right_to_terminate
 from services.sla.projections.promises.uptime import next_close, shortfall_credit
 from shared import calendar
-from shared.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
-from shared.money import Amount
 
 _NOT_YET_COMPUTED = MonthFigures(-1, 0, 0, 0, None, None, "")
 

@@ -7,6 +7,7 @@ from datetime import date
 
 from msgspec import Struct
 
+from garant.time import DAY
 from services.sla.projections.measures.availability import (
     Availability,
     Span,
@@ -29,7 +30,6 @@ from services.sla.projections.promises.outages import (
 )
 from services.sla.projections.promises.uptime import Shortfall, month_figures, month_shortfall
 from shared import calendar
-from shared.time import DAY
 
 
 class Findings(Struct, frozen=True):

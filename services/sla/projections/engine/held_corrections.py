@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.events import DowntimeCorrected, ImportBatch, RequestsCounted
-from shared.time import MINUTE
+from garant.events import DowntimeCorrected, ImportBatch, RequestsCounted
+from garant.time import MINUTE
 
 SILENCE_MS = 4 * MINUTE
 CATCH_UP_MS = MINUTE

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from garant.time import DAY
 from services.sla.projections.measures.availability import (
     Availability,
     SubscriptionView,
@@ -10,7 +11,6 @@ from services.sla.projections.measures.availability import (
 )
 from services.sla.projections.promises.uptime import closed_until
 from shared import calendar
-from shared.time import DAY
 
 _CALM = (Availability.UP, Availability.UNMEASURED)
 """An instant in one of these states has ended every outage before it, whatever is reported later."""

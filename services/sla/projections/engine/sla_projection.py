@@ -14,6 +14,10 @@ from typing import Any
 
 from msgspec.structs import force_setattr
 
+from garant import events
+from garant.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
+from garant.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
+from garant.money import Amount
 from services.sla.projections.engine import credits
 from services.sla.projections.engine.cohorts import Cohort, Cohorts
 from services.sla.projections.engine.held_corrections import HeldCorrections, HeldEvent
@@ -29,10 +33,7 @@ from services.sla.projections.measures.subscriptions import SubscriptionHistory,
 from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.sla.projections.promises import quota
 from services.sla.projections.promises.deadlines import TicketHistory
-from shared import calendar, events
-from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
-from shared.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
-from shared.money import Amount
+from shared import calendar
 from shared.terms.versions import TermsRejected, publish_terms
 
 

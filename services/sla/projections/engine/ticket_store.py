@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
+from garant.events.codec import encode_state
 from services.sla.projections.promises.deadlines import TicketHistory
-from shared.events.codec import encode_state
 
 
 class TicketStore(Mapping[str, TicketHistory]):

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, cast
 
+from garant import events
+from garant.events import POSITION_PENDING, EmittedEvent
 from services.sla.projections.engine.history import History, InvalidEvent
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
 from services.sla.projections.measures.support_hours import support_hours
@@ -22,8 +24,7 @@ from services.sla.projections.promises.deadlines import (
 )
 from services.sla.projections.promises.late_credits import note_lateness
 from services.sla.projections.promises.resolution import ResolutionClock
-from shared import calendar, events
-from shared.events import POSITION_PENDING, EmittedEvent
+from shared import calendar
 
 
 class Tickets:

@@ -16,6 +16,8 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.terms import Week
+from garant.time import DAY, HOUR
 from services.sla.projections.measures.failed_requests import apply_counts, counts_between
 from services.sla.projections.measures.maintenance import (
     ExcludedSpans,
@@ -34,10 +36,8 @@ from services.sla.projections.measures.timeline import (
     spans_between,
 )
 from shared import calendar
-from shared.terms.model import Week
 from shared.terms.rules import terms_of_month, terms_of_quarter
 from shared.terms.versions import TermsVersion, TermsVersions
-from shared.time import DAY, HOUR
 
 _NO_TIMELINE = Timeline()
 

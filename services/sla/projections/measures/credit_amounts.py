@@ -10,14 +10,14 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.money import Amount, format_amount, format_exact, round_half_up
+from garant.terms import BUILT_IN, CreditTerms, Exact
+from garant.time import DAY
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
 from services.sla.projections.measures.subscriptions import daily_rate, term_days
 from shared import calendar
-from shared.money import Amount, format_amount, format_exact, round_half_up
-from shared.terms.model import BUILT_IN, CreditTerms, Exact
 from shared.terms.versions import TermsVersion
-from shared.time import DAY
 
 DownSpan = tuple[int, int]
 """Downtime from one instant (ms) up to another."""

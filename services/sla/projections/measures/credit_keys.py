@@ -7,13 +7,13 @@ from datetime import date
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from garant.events import CreditCause
+from garant.time import Instant, format_instant
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
 from shared import calendar
-from shared.events import CreditCause
 from shared.terms.credit_periods import is_quarter
-from shared.time import Instant, format_instant
 
 
 class CreditKey(NamedTuple):

@@ -15,12 +15,12 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
+from garant.events import RequestsCounted
+from garant.money import round_half_up
 from services.sla.projections.measures.maintenance import ExcludedSpans
 from services.sla.projections.measures.spans import by_date, join_equal
 from services.sla.projections.measures.timeline import NEVER, Count, Timeline, TimelineSpan, TimelineState
 from shared import calendar
-from shared.events import RequestsCounted
-from shared.money import round_half_up
 from shared.terms.versions import TermsVersion
 
 _starts_at, _ends_at = attrgetter("starts_at"), attrgetter("ends_at")

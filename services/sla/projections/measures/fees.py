@@ -9,12 +9,12 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.money import Amount, format_exact
+from garant.terms import FeeBasis, Share
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import by_hours
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared import calendar
-from shared.money import Amount, format_exact
-from shared.terms.model import FeeBasis, Share
 
 
 class FeePart(Struct, frozen=True):

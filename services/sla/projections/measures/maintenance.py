@@ -7,14 +7,14 @@ from collections import Counter
 from collections.abc import Callable
 from datetime import date, timedelta
 
+from garant.terms import Maintenance
+from garant.time import HOUR
 from services.sla.projections.measures.sorted_dict import items_since
 from services.sla.projections.measures.spans import by_date, by_month, merge_overlaps
 from services.sla.projections.measures.timeline import Timeline, maintenance_ends
 from shared import calendar
-from shared.terms.model import Maintenance
 from shared.terms.rules import excludes_maintenance
 from shared.terms.versions import TermsVersion
-from shared.time import HOUR
 
 ExcludedSpans = list[tuple[int, int]]
 

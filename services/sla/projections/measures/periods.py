@@ -5,9 +5,9 @@ from __future__ import annotations
 from datetime import date
 from functools import lru_cache
 
+from garant.terms import UptimeTerms
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds, target_periods
 from shared import calendar
-from shared.terms.model import UptimeTerms
 
 
 def period_of(view: SubscriptionView, month: date) -> tuple[date, date]:

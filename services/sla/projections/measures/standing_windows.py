@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable
 from datetime import date
 from functools import lru_cache
 
+from garant.terms import Week
 from services.sla.projections.measures.maintenance import ExcludedSpans, maintenance_rule
 from services.sla.projections.measures.spans import by_month
 from services.sla.projections.measures.support_hours import WeeklyHours
-from shared.terms.model import Week
 from shared.terms.versions import TermsVersion
 
 _hours = lru_cache(maxsize=128)(WeeklyHours)

@@ -8,11 +8,11 @@ from fractions import Fraction
 
 from msgspec import Struct
 
+from garant.choices import TERM_MONTHS
+from garant.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
+from garant.money import Amount
+from garant.terms import Claim
 from shared import calendar
-from shared.choices import TERM_MONTHS
-from shared.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
-from shared.money import Amount
-from shared.terms.model import Claim
 from shared.terms.plans import ByDate, PlanHistory, change_plan, start_plans
 
 

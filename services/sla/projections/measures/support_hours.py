@@ -7,10 +7,10 @@ from datetime import UTC, date, datetime
 from functools import lru_cache
 from itertools import pairwise
 
+from garant.terms import WEEKDAYS, HolidayHours, Interval, SupportTerms, Week, minute_of_day
+from garant.time import DAY, MINUTE, SECOND
 from services.sla.projections.measures.spans import merge_overlaps
 from shared import calendar
-from shared.terms.model import WEEKDAYS, HolidayHours, Interval, SupportTerms, Week, minute_of_day
-from shared.time import DAY, MINUTE, SECOND
 
 _EPOCH = date(1970, 1, 1).toordinal()
 

@@ -16,9 +16,9 @@ from operator import attrgetter
 
 from msgspec import Struct
 
+from garant.events import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled, State
 from services.sla.projections.measures.sorted_dict import insert_sorted
 from services.sla.projections.measures.spans import clip_states, join_equal
-from shared.events import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled, State
 
 NEVER = 1 << 60
 """An instant after all others (ms)."""

@@ -13,15 +13,15 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from garant.money import Amount, format_amount, round_half_up
+from garant.terms import Cap, FeeBasis
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import CreditKey, granted_credits
 from services.sla.projections.measures.fees import by_share
 from services.sla.projections.measures.periods import period_of
 from shared import calendar
-from shared.money import Amount, format_amount, round_half_up
 from shared.terms.credit_periods import is_credit_promised
-from shared.terms.model import Cap, FeeBasis
 
 _DAY = timedelta(days=1)
 _OUTAGE_DAYS = 30

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from services.sla.projections.measures.support_hours import SupportHours
-from services.sla.projections.measures.timeline import NEVER
-from shared.events import (
+from garant.events import (
     POSITION_PENDING,
     DeadlineLifted,
     Deployment,
@@ -22,14 +20,10 @@ from shared.events import (
     Severity,
     TicketKind,
 )
-from shared.terms.model import (
-    BUILT_IN,
-    NEXT_BUSINESS_DAY,
-    FirstResponseTerms,
-    SupportTerms,
-    minutes_of_allowance,
-)
-from shared.time import MINUTE, Instant
+from garant.terms import BUILT_IN, NEXT_BUSINESS_DAY, FirstResponseTerms, SupportTerms, minutes_of_allowance
+from garant.time import MINUTE, Instant
+from services.sla.projections.measures.support_hours import SupportHours
+from services.sla.projections.measures.timeline import NEVER
 
 _RANK: dict[str, int] = {"limited": 0, "moderate": 1, "serious": 2, "down": 3}
 

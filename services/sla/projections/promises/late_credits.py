@@ -9,6 +9,9 @@ from __future__ import annotations
 from datetime import date, timedelta
 from typing import Any, cast
 
+from garant.events.subscriptions import MAX_PRICE
+from garant.terms import LateCredit, SupportTerms
+from garant.time import MINUTE, format_instant
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
 from services.sla.projections.measures.credit_amounts import (
     CreditAmount,
@@ -24,10 +27,7 @@ from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import TicketEnding, TicketHistory
 from services.sla.projections.promises.uptime import closes_at
 from shared import calendar
-from shared.events.subscriptions import MAX_PRICE
-from shared.terms.model import LateCredit, SupportTerms
 from shared.terms.versions import TermsVersion
-from shared.time import MINUTE, format_instant
 
 
 def note_lateness(

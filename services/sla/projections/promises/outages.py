@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.terms import Exact
+from garant.time import format_instant
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     EXCLUDED_STATES,
@@ -25,10 +27,8 @@ from services.sla.projections.measures.credit_amounts import (
     total_ms,
 )
 from shared import calendar
-from shared.terms.model import Exact
 from shared.terms.rules import counted_length, is_long_outage
 from shared.terms.versions import TermsVersion
-from shared.time import format_instant
 
 
 class Outage(Struct, frozen=True):

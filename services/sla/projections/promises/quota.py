@@ -13,11 +13,11 @@ from collections.abc import Mapping
 from datetime import date, timedelta
 from functools import lru_cache
 
+from garant.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
+from garant.terms import QuotaTerms
 from services.sla.projections.measures.subscriptions import QuotaYear, SubscriptionHistory
 from services.sla.projections.promises.deadlines import TicketHistory, WorkEntry
 from shared import calendar
-from shared.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
-from shared.terms.model import QuotaTerms
 from shared.terms.versions import TermsVersions
 
 QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestored

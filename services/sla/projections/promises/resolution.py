@@ -3,6 +3,9 @@ pause, and earn no credit."""
 
 from __future__ import annotations
 
+from garant import events
+from garant.events import POSITION_PENDING, EmittedEvent, Severity
+from garant.time import Instant
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.deadlines import (
     Resolution,
@@ -12,9 +15,6 @@ from services.sla.projections.promises.deadlines import (
     next_timer,
     pass_timer,
 )
-from shared import events
-from shared.events import POSITION_PENDING, EmittedEvent, Severity
-from shared.time import Instant
 
 
 class ResolutionClock:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from datetime import date
 
+from garant.terms import Termination
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import months_of_quarter, period_of
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared import calendar
-from shared.terms.model import Termination
 from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
 
 

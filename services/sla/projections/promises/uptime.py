@@ -12,6 +12,9 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.events import QuarterFigures
+from garant.terms import Exact, PerDay, Tier, Tiers, UptimeTerms
+from garant.time import HOUR, MINUTE
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     EXCLUDED_STATES,
@@ -43,8 +46,6 @@ from services.sla.projections.measures.periods import (
 )
 from services.sla.projections.measures.subscriptions import ClosedMonth, MonthFigures, daily_rate
 from shared import calendar
-from shared.events import QuarterFigures
-from shared.terms.model import Exact, PerDay, Tier, Tiers, UptimeTerms
 from shared.terms.rules import (
     excluded_is_up,
     left_out_ms,
@@ -54,7 +55,6 @@ from shared.terms.rules import (
     reaches_uptime,
     started_days,
 )
-from shared.time import HOUR, MINUTE
 
 _NO_TIER = Tier(Decimal(0), percent_of_fee=Decimal(0))
 _DAY = timedelta(days=1)

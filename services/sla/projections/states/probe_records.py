@@ -13,6 +13,10 @@ from typing import Annotated, Any, Final
 import msgspec
 from msgspec import Meta, Struct
 
+from garant import events
+from garant.events import MAX_RESULTS, ProbeEvent, TargetDeclared
+from garant.events.codec import Undecodable, decode_probe_event
+from garant.time import Instant, parse_instant
 from services.sla.projections.states.uptime_projection import (
     TargetState,
     UptimeEvent,
@@ -20,10 +24,6 @@ from services.sla.projections.states.uptime_projection import (
     apply_results,
     events_of,
 )
-from shared import events
-from shared.events import MAX_RESULTS, ProbeEvent, TargetDeclared
-from shared.events.codec import Undecodable, decode_probe_event
-from shared.time import Instant, parse_instant
 
 _BACKSLASH: Final = ord("\\")
 

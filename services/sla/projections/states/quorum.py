@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec import Struct
 
-from shared.events import Evidence, ProbeOutcome, State, TargetDeclared
-from shared.time import SECOND
+from garant.events import Evidence, ProbeOutcome, State, TargetDeclared
+from garant.time import SECOND
 
 if TYPE_CHECKING:
     Bits = int

@@ -12,9 +12,9 @@ from typing import Final, TypeAlias
 import msgspec
 from msgspec import Struct
 
+from garant.events import CheckOutcome, ProbeResult, TargetDeclared
 from services.sla.projections.states.state_confirmation import Effects
 from services.sla.projections.states.target_state import Report, TargetState, apply_reports, state_after
-from shared.events import CheckOutcome, ProbeResult, TargetDeclared
 
 _MAX_COMPARED_SLOTS: Final = 16
 """A state with more undecided slots takes longer to compare than sharing it would save."""

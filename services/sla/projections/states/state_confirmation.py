@@ -12,9 +12,9 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
+from garant.events import MAX_EVIDENCE, Evidence, State
+from garant.time import HOUR, Instant
 from services.sla.projections.states.quorum import evidence_order
-from shared.events import MAX_EVIDENCE, Evidence, State
-from shared.time import HOUR, Instant
 
 LONGEST_PAUSE: Final = 6 * HOUR
 """A run continues after unmeasured and absent slots that lasted no longer than this (ms)."""

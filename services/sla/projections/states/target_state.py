@@ -27,6 +27,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.events import Evidence, ProbeOutcome, State
+from garant.time import MINUTE
 from services.sla.projections.states.quorum import (
     Bits,
     QuorumPolicy,
@@ -43,8 +45,6 @@ from services.sla.projections.states.state_confirmation import (
     TargetStatus,
     apply_slot,
 )
-from shared.events import Evidence, ProbeOutcome, State
-from shared.time import MINUTE
 
 if TYPE_CHECKING:
     Numbers = array[int]

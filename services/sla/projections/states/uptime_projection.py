@@ -10,6 +10,16 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
+from garant.events import (
+    CheckOutcome,
+    ProbeEvent,
+    ProbeResult,
+    ProbeResults,
+    TargetDeclared,
+    TargetsObserved,
+    TargetStateChanged,
+)
+from garant.time import MINUTE, Instant
 from services.sla.projections.states.quorum import declared_policy
 from services.sla.projections.states.shared_steps import Cause, apply_shared
 from services.sla.projections.states.state_confirmation import Effects
@@ -26,16 +36,6 @@ from services.sla.projections.states.target_state import (
     initial_state,
     state_after,
 )
-from shared.events import (
-    CheckOutcome,
-    ProbeEvent,
-    ProbeResult,
-    ProbeResults,
-    TargetDeclared,
-    TargetsObserved,
-    TargetStateChanged,
-)
-from shared.time import MINUTE, Instant
 
 __all__ = [
     "MAX_CLOCK_AHEAD",

@@ -16,10 +16,10 @@ from imapclient import IMAPClient, SocketTimeout
 from imapclient.exceptions import IMAPClientAbortError, IMAPClientError, LoginError
 from msgspec import Struct
 
+from garant.time import DAY, Instant, plausible_instant
 from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
 from services.support.mail_servers.options import Mailbox
 from shared.clock import wall_clock
-from shared.time import DAY, Instant, plausible_instant
 from shared.web.oauth import AccessToken
 
 _CONNECT_S = 5.0

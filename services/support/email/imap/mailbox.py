@@ -16,6 +16,7 @@ import structlog
 from imapclient.exceptions import IMAPClientError, LoginError
 from msgspec import Struct
 
+from garant.time import Instant
 from services.support.email.imap.imap_folder import (
     FolderEntry,
     FolderUnavailable,
@@ -25,7 +26,6 @@ from services.support.email.imap.imap_folder import (
 from services.support.mail_servers.mail_login import NotEncrypted, advise_login, hide_secrets
 from services.support.mail_servers.options import Mailbox
 from shared.runtime.failpoints import failpoint
-from shared.time import Instant
 from shared.user_input.encoded_words import sanitize_header
 from shared.web.oauth import TokenError
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
+from garant.email_address import InvalidAddress, normalize_address
 from services.support.email.reading.mime_parts import Headers
-from shared.user_input.email_address import InvalidAddress, normalize_address
 from shared.user_input.encoded_words import CONTROL, decode_words, sanitize_header
 
 _QUOTED = re.compile(r'"(?:[^"\\]|\\.)*+(?:"|\\?\Z)', re.DOTALL)

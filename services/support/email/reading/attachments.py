@@ -10,12 +10,12 @@ from urllib.parse import quote, unquote
 from fastapi import Response
 from msgspec.structs import replace
 
+from garant.client.support.inbox import Attachment
+from garant.errors import NotFound
 from services.support.email.reading.mime_parts import Part, content_parameters, iterate_parts, parse_headers
 from services.support.email.reading.pasted_files import PastedFile, find_pasted_files
 from services.support.email.reading.text_formats import read_signed_content
 from services.support.email.writing.compose_email import LOGO_DOMAIN, AttachedFile
-from shared.contracts.support.inbox import Attachment
-from shared.errors import NotFound
 from shared.user_input.encoded_words import decode_words, sanitize_header
 
 _NAME_LENGTH = 150

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from fnmatch import fnmatchcase
 
+from garant.email_address import domain_of
 from services.support.email.reading.severity import plus_detail
 from services.support.settings import SupportSettings
-from shared.user_input.email_address import domain_of
 
 _PUBLIC_DOMAIN = re.compile(
     r"(gmail|googlemail|outlook|hotmail|live|yahoo|icloud|me|aol|gmx|web|bluewin|proton|protonmail|fastmail"

@@ -7,11 +7,11 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from garant.client.support.inbox import MessageWithFiles
+from garant.errors import NotFound
 from services.support.email.reading.attachments import list_attachments
 from services.support.tables import messages, raw_messages
-from shared.contracts.support.inbox import MessageWithFiles
 from shared.database import lock_name
-from shared.errors import NotFound
 
 
 def lock_inbox(connection: Connection) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from garant.email_address import domain_of, domains_aligned
 from services.support.email.reading.address_headers import parse_sender
 from services.support.email.reading.google_group import find_own_group
 from services.support.email.reading.mime_parts import Headers
@@ -25,7 +26,6 @@ from services.support.email.reading.provider_headers import (
     microsoft_results,
 )
 from services.support.settings import SupportSettings
-from shared.user_input.email_address import domain_of, domains_aligned
 
 _MOST_HEADERS = 20
 _MOST_CHARACTERS = 20_000

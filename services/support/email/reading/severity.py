@@ -8,9 +8,9 @@ import unicodedata
 from collections.abc import Iterable
 from typing import get_args
 
+from garant.events import Severity
 from services.support.email.reading.threads import strip_subject
 from services.support.email.writing.translations import severity_keywords, severity_names
-from shared.events import Severity
 from shared.locales.locale import LANGUAGES
 
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)

@@ -7,12 +7,12 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine
 
+from garant.client.fields import ID
+from garant.client.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from services.support.email.reading.attachments import download_attachment
 from services.support.email.sending import outbox
 from services.support.email.sending.sending_limits import BULK_ORDER, fit_into_budget
 from services.support.mail_servers.options import SendingLimits
-from shared.contracts.fields import ID
-from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from shared.database import Clock, read_transaction, write_transaction
 
 EmailId = Annotated[str, Path(max_length=300, pattern=r"^[!-~]+$")]

@@ -15,6 +15,7 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, update
 
+from garant.time import Instant
 from services.support.email.reading.threads import link_message
 from services.support.email.sending.outbox import DueEmail, record_result, select_due_emails
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
@@ -25,7 +26,6 @@ from shared.database import SENDING, Clock
 from shared.database.leader_election import Leadership, leadership
 from shared.database.queues import back_off, rest_until_work, run_queue, take_results
 from shared.runtime.failpoints import failpoint
-from shared.time import Instant
 
 log = structlog.get_logger()
 

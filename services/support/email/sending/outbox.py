@@ -12,6 +12,9 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import ColumnElement, Connection, Row, case, select, update
 
+from garant.client.support.outbox import DeliveryState, EmailWithText, ListedEmail
+from garant.errors import InvalidRequest, NotFound
+from garant.time import HOUR, MINUTE, SECOND, Instant
 from services.support.email.reading.attachments import list_attachments
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.sending.bounces import Bounce, new_return_token
@@ -29,11 +32,8 @@ from services.support.email.writing.brand_email import brand_email, read_brand
 from services.support.email.writing.compose_email import Email, compose_email
 from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.tables import ERASED, outgoing_emails
-from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from shared.database import Clock, insert_missing
 from shared.database.queues import is_due
-from shared.errors import InvalidRequest, NotFound
-from shared.time import HOUR, MINUTE, SECOND, Instant
 
 UNDELIVERED: tuple[DeliveryState, ...] = ("refused", "bounced")
 """The states of emails that staff have to look at."""

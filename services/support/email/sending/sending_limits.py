@@ -10,9 +10,9 @@ from collections.abc import Collection, Sequence
 
 from sqlalchemy import Connection, func, select
 
+from garant.time import DAY, MINUTE
 from services.support.mail_servers.options import SendingLimits
 from services.support.tables import outgoing_emails
-from shared.time import DAY, MINUTE
 
 _DOCUMENTS = ("invoice", "credit-note", "terms")
 _REPORTS = ("statement", "credit")

@@ -8,9 +8,9 @@ from html import escape
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
+from garant.client.support.profile import Brand
 from services.support.email.writing.compose_email import Email, logo_id
 from services.support.tables import profile
-from shared.contracts.support.profile import Brand
 from shared.locales.locale import format_for_country
 from shared.profile.colours import readable_shade
 

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from shared.user_input.email_address import normalize_address
+from garant.email_address import normalize_address
 from shared.user_input.encoded_words import contains_control, encode_words
 
 _PLAIN = re.compile(r"[!-~]{1,70}(?: [!-~]{1,70})*")

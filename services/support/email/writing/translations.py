@@ -11,10 +11,10 @@ from datetime import datetime
 from decimal import Decimal
 from functools import cache
 
+from garant.terms import Allowance, Week
 from shared.calendar import zone
 from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language, Locale, read_translations
-from shared.terms.model import Allowance, Week
 from shared.terms.wording.locale import terms_locale
 
 _HARD_BLANK = "\u00a0"

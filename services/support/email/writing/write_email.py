@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from garant.client.support.contacts import Recipient
 from services.support.email.writing.compose_email import AttachedFile, Email, make_message_id
 from services.support.email.writing.render_email import RenderedEmail
 from services.support.settings import SupportSettings
-from shared.contracts.support.contacts import Recipient
 from shared.user_input.encoded_words import sanitize_header
 
 AUTOMATIC_HEADERS = (("Auto-Submitted", "auto-generated"), ("X-Auto-Response-Suppress", "All"))

@@ -11,15 +11,15 @@ from pydantic import ValidationError
 from sqlalchemy import Engine
 from starlette.concurrency import run_in_threadpool
 
+from garant.client.support.zammad import DeliveryResult
+from garant.errors import Conflict, InvalidRequest
+from garant.time import MINUTE
 from services.support.help_desks.outcomes import note_outcomes
 from services.support.help_desks.zammad.apply_delivery import apply_delivery, signature_matches
 from services.support.help_desks.zammad.delivery_record import ADVICE, DeliveryProblem
 from services.support.help_desks.zammad.payload import ZammadDelivery
 from services.support.settings import SupportSettings
-from shared.contracts.support.zammad import DeliveryResult
 from shared.database import Clock, write_transaction
-from shared.errors import Conflict, InvalidRequest
-from shared.time import MINUTE
 from shared.web.api_document import Problem
 
 log = structlog.get_logger()

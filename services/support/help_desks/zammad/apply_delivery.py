@@ -15,6 +15,7 @@ from hashlib import sha256
 from msgspec.structs import replace
 from sqlalchemy import Connection
 
+from garant.client.support.zammad import DeliveryResult
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket, DeskWork
 from services.support.help_desks.outcomes import note_outcomes
@@ -22,7 +23,6 @@ from services.support.help_desks.zammad.classification import Classification, cl
 from services.support.help_desks.zammad.delivery_record import ADVICE, DeliveryProblem
 from services.support.help_desks.zammad.payload import ZammadArticle, ZammadDelivery, ZammadTicket
 from services.support.settings import SupportSettings
-from shared.contracts.support.zammad import DeliveryResult
 from shared.database import Clock
 
 _REACHES_CUSTOMER = {

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from garant.events import Severity, TicketKind
 from services.support.email.reading.severity import SEVERITIES
 from services.support.help_desks.classification import RANKED_KINDS, choose_value, read_tags
 from services.support.help_desks.zammad.delivery_record import DeliveryProblem
 from services.support.help_desks.zammad.payload import ZammadTicket, is_unrendered
 from services.support.settings import SupportSettings
-from shared.events import Severity, TicketKind
 
 
 class Classification(Struct, frozen=True):

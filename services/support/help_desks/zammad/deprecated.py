@@ -6,11 +6,11 @@ from typing import Any, Literal, get_args
 
 from sqlalchemy import Connection, Row
 
+from garant import events
 from services.support.help_desks.logged_time import reconcile_work
 from services.support.help_desks.zammad.apply_delivery import translate_work
 from services.support.help_desks.zammad.delivery_record import DeliveryProblem
 from services.support.help_desks.zammad.payload import ZammadDelivery
-from shared import events
 
 ENTRY = "zammad-"
 KINDS: tuple[events.TicketKind, ...] = get_args(events.TicketKind)

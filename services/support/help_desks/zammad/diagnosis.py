@@ -7,13 +7,13 @@ from functools import partial
 
 from sqlalchemy import Connection, select
 
+from garant.time import format_instant
 from services.support.help_desks.outcomes import RECENT_MS, check_database, read_outcomes, warn_of_problems
 from services.support.help_desks.zammad.delivery_record import ADVICE
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions
 from shared.database import Clock, wall_clock
 from shared.runtime.diagnosis import Diagnosis
-from shared.time import format_instant
 
 _SHORTEST_SECRET = 16
 

@@ -17,7 +17,7 @@ from pydantic import (
     model_validator,
 )
 
-from shared.time import FIRST_YEAR, LAST_YEAR
+from garant.time import FIRST_YEAR, LAST_YEAR
 
 Number = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,60}$")]
 

@@ -7,14 +7,14 @@ from functools import partial
 from fastapi import APIRouter
 from sqlalchemy import Engine, func, select, update
 
+from garant.client.support.inbox import ImportedEmails, SkippedEmails
 from services.support.inbox.backlog.choose_emails import mailbox_name
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import WAITING, mailbox_backlog
 from shared.calendar import day_start, local_date
-from shared.contracts.support.inbox import ImportedEmails, SkippedEmails
-from shared.contracts.support.requests.inbox import ImportEmails
 from shared.database import read_transaction, write_transaction
+from shared.requests.support.inbox import ImportEmails
 
 
 def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:

@@ -9,14 +9,14 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, func, select
 
+from garant.client.support.inbox import SkipReason
+from garant.time import DAY
 from services.support.email.imap.imap_folder import FolderEntry, ImapFolder
 from services.support.email.reading.received_emails import lock_inbox
 from services.support.inbox.store import read_position, remove_waiting
 from services.support.settings import SupportSettings
 from services.support.tables import WAITING, mailbox_backlog, mailbox_connections, mailbox_positions, messages
-from shared.contracts.support.inbox import SkipReason
 from shared.database import Clock, insert_missing, read_transaction, upsert, write_transaction
-from shared.time import DAY
 
 log = structlog.get_logger()
 

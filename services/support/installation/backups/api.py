@@ -5,9 +5,9 @@ from __future__ import annotations
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine, delete
 
+from garant.client.support.backups import BackupState
 from services.support.installation.backups.review import BACKED_UP_AT, read_review
 from services.support.tables import counters
-from shared.contracts.support.backups import BackupState
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.database.outbox_restore import read_counter
 

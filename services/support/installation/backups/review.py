@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, delete, func, select
 
+from garant.client.support.backups import RestoreReview
 from services.support.tables import (
     activity,
     counters,
@@ -13,7 +14,6 @@ from services.support.tables import (
     staff_sessions,
 )
 from shared.activity.store import activity_row
-from shared.contracts.support.backups import RestoreReview
 from shared.database import insert_missing, lock_name
 from shared.database.outbox_restore import read_counter
 

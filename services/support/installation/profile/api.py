@@ -8,13 +8,13 @@ from hashlib import sha256
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
+from garant.client.support.profile import Brand, Profile
+from garant.errors import Conflict
 from services.support.email.writing.brand_email import read_brand
 from services.support.installation.profile.store import read_profile, update_profile
 from services.support.subscriptions.accepted_terms import fixed_zone
-from shared.contracts.support.profile import Brand, Profile
-from shared.contracts.support.requests.profile import ProfileChange
 from shared.database import read_transaction, write_transaction
-from shared.errors import Conflict
+from shared.requests.support.profile import ProfileChange
 
 
 def profile_routes(engine: Engine) -> APIRouter:

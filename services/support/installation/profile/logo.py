@@ -7,8 +7,8 @@ from io import BytesIO
 
 from PIL import Image, ImageChops, ImageCms, ImageFilter, ImageOps
 
-from shared.contracts.support.profile import MAX_LOGO_BYTES, MAX_LOGO_PIXELS
-from shared.errors import InvalidRequest
+from garant.client.support.profile import MAX_LOGO_BYTES, MAX_LOGO_PIXELS
+from garant.errors import InvalidRequest
 
 _SIZE = (640, 144)
 _ADVICE = (

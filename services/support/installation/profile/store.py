@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 from sqlalchemy import Connection, select
 
+from garant.client.support.profile import Profile
 from services.support.email.writing.brand_email import read_brand
 from services.support.settings import SupportSettings
 from services.support.tables import profile
-from shared.contracts.support.profile import Profile
 from shared.database import upsert
 
 

@@ -8,10 +8,10 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine
 
+from garant.client.support.rejections import Rejection
 from services.support.installation.rejections.store import list_rejections, resolve_rejections
-from shared.contracts.support.rejections import Rejection
-from shared.contracts.support.requests.rejections import RejectionNumbers, RejectionPage
 from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.support.rejections import RejectionNumbers, RejectionPage
 from shared.web.paging import PAGED, CutPage
 
 

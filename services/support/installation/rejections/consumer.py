@@ -15,19 +15,20 @@ import structlog
 from aiokafka import TopicPartition
 from sqlalchemy import Engine
 
+from garant.events import EventRejected, JournalEntry, Source
+from garant.events.codec import Undecodable, decode_emitted_event, decode_entry
+from garant.events.origin import origin_of
+from garant.time import plausible_instant, seconds_since
 from services.support import metrics
 from services.support.installation.rejections.rejection import NewRejection, describe_rejection
 from services.support.installation.rejections.store import LastRecord, read_last_records, store_rejections
 from shared.clock import Clock
-from shared.events import EventRejected, JournalEntry, Source
-from shared.events.codec import Undecodable, decode_emitted_event, decode_entry
-from shared.kafka.cloudevents import DEAD_LETTER_REASON, origin_of
+from shared.kafka.cloudevents import DEAD_LETTER_REASON
 from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
-from shared.time import plausible_instant, seconds_since
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED
 
 log = structlog.get_logger()

@@ -13,9 +13,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from shared.contracts.support.rejections import RejectionKind
-from shared.events import Source
-from shared.events.codec import compact, type_of
+from garant.client.support.rejections import RejectionKind
+from garant.events import Source
+from garant.events.codec import compact, type_of
 
 _IDS = ("type", "account", "subscription", "ticket", "target", "version")
 """All that is kept of an event. The rest of a foreign record may be personal data."""

@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from sqlalchemy import Connection, Engine, select, update
 
+from garant.client.author import current_author
+from garant.client.support.rejections import Rejection, RejectionState
+from garant.errors import NotFound
 from services.support.installation.rejections.rejection import NewRejection
 from services.support.tables import rejection_offsets, rejections
-from shared.contracts.support.rejections import Rejection, RejectionState
 from shared.database import insert_missing, lock_name, read_transaction, upsert, write_transaction
-from shared.errors import NotFound
-from shared.web.author import current_author
 
 
 class LastRecord(NamedTuple):

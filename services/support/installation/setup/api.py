@@ -5,15 +5,15 @@ from __future__ import annotations
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine, select
 
+from garant.client.support.setup import SetupResponse, SkippableStep
+from garant.email_address import domain_of
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import skipped_steps
-from shared.contracts.support.setup import SetupResponse, SkippableStep
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
-from shared.user_input.email_address import domain_of
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

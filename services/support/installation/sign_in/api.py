@@ -11,16 +11,16 @@ from fastapi import APIRouter, BackgroundTasks, Response
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import SQLAlchemyError
 
+from garant.client.support.portal import NewSession, SignedInContact, Vendor
+from garant.errors import Conflict
 from services.support.contacts import portal_access
 from services.support.email.writing.brand_email import read_brand
 from services.support.installation.backups.review import are_links_paused
 from services.support.installation.sign_in import sessions
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
-from shared.contracts.support.portal import NewSession, SignedInContact, Vendor
-from shared.contracts.support.requests.portal import LinkRequest, Secret
 from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import Conflict
+from shared.requests.support.portal import LinkRequest, Secret
 
 log = structlog.get_logger()
 

@@ -12,6 +12,8 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, insert, select, union, update
 
+from garant.client.support.contacts import Recipient
+from garant.time import DAY, HOUR, MINUTE
 from services.support.email.sending.link_secrets import LINK_SECRET, PURPOSE, new_link_secret
 from services.support.email.sending.outbox import cancel_waiting, queue_email
 from services.support.email.writing.render_email import render_email
@@ -20,8 +22,6 @@ from services.support.installation.backups.review import are_links_paused
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, sign_in_links, staff_links
-from shared.contracts.support.contacts import Recipient
-from shared.time import DAY, HOUR, MINUTE
 
 LINK_MS = HOUR
 _GOOD_MS = LINK_MS - 10 * MINUTE

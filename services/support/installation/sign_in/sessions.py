@@ -8,10 +8,10 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, Table, delete, insert, select
 
+from garant.errors import NotFound
+from garant.time import HOUR
 from services.support.installation.sign_in.links import digest_of
 from services.support.tables import portal_sessions, sign_in_links
-from shared.errors import NotFound
-from shared.time import HOUR
 
 SESSION_MS = 12 * HOUR
 ENDED = "this link or session is unknown or has ended; ask for a new link"

@@ -9,6 +9,10 @@ from typing import Annotated
 from fastapi import APIRouter, BackgroundTasks, Path, Response
 from sqlalchemy import Engine, delete
 
+from garant.client.support.contacts import Recipient
+from garant.client.support.fields import StaffId
+from garant.client.support.staff import StaffLink, StaffMember, StaffSession
+from garant.errors import InvalidRequest
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
@@ -19,14 +23,10 @@ from services.support.installation.staff import staff_access
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
 from services.support.tables import staff, staff_links, staff_sessions
-from shared.contracts.support.contacts import Recipient
-from shared.contracts.support.fields import StaffId
-from shared.contracts.support.requests import staff as bodies
-from shared.contracts.support.requests.portal import Secret
-from shared.contracts.support.requests.staff import StaffDetails
-from shared.contracts.support.staff import StaffLink, StaffMember, StaffSession
 from shared.database import Clock, read_transaction, upsert, write_transaction
-from shared.errors import InvalidRequest
+from shared.requests.support import staff as bodies
+from shared.requests.support.portal import Secret
+from shared.requests.support.staff import StaffDetails
 
 StaffPath = Annotated[StaffId, Path()]
 

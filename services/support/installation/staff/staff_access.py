@@ -11,17 +11,17 @@ import secrets
 
 from sqlalchemy import Connection, delete, func, select, update
 
+from garant.choices import Role
+from garant.client.support.contacts import Recipient
+from garant.client.support.staff import StaffMember, StaffSession
+from garant.errors import Conflict, NotFound
+from garant.time import DAY
 from services.support.installation.sign_in import links, sessions
 from services.support.installation.sign_in.links import digest_of
 from services.support.settings import SupportSettings
 from services.support.tables import staff, staff_links, staff_sessions
-from shared.choices import Role
-from shared.contracts.support.contacts import Recipient
-from shared.contracts.support.requests.staff import Invitation, StaffLinkRequest, StaffLinkUse
-from shared.contracts.support.staff import StaffMember, StaffSession
 from shared.database import lock_name, upsert
-from shared.errors import Conflict, NotFound
-from shared.time import DAY
+from shared.requests.support.staff import Invitation, StaffLinkRequest, StaffLinkUse
 
 _UNSHARED_A_DAY = 5
 

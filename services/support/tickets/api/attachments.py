@@ -7,9 +7,9 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Response
 from sqlalchemy import Engine
 
+from garant.client.support.tickets import Limits
 from services.support.settings import SupportSettings
 from services.support.tickets.notes import download_note_attachment
-from shared.contracts.support.tickets import Limits
 from shared.database import read_transaction
 
 

@@ -12,6 +12,8 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row, select
 
+from garant.client.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
+from garant.errors import NotFound
 from services.support.email.reading.attachments import download_attachment
 from services.support.email.reading.received_emails import get_message, read_raw_message, with_files
 from services.support.email.reading.threads import ticket_ids_in
@@ -23,11 +25,9 @@ from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
-from shared.contracts.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
-from shared.contracts.support.requests.portal import OpenOwnTicket, OwnTicketQuery
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
-from shared.errors import NotFound
 from shared.locales.locale import LANGUAGES
+from shared.requests.support.portal import OpenOwnTicket, OwnTicketQuery
 from shared.web.api import AnyId
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)

@@ -8,11 +8,11 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Response
 from sqlalchemy import Connection, Engine, delete, insert, select
 
+from garant.client.fields import ID
+from garant.client.support.staff import ReplyTemplate, TemplateText
 from services.support.tables import reply_templates
-from shared.contracts.fields import ID
-from shared.contracts.support.requests.staff import PutReplyTemplate
-from shared.contracts.support.staff import ReplyTemplate, TemplateText
 from shared.database import lock_name, read_transaction, write_transaction
+from shared.requests.support.staff import PutReplyTemplate
 
 TemplateId = Annotated[str, Path(pattern=ID)]
 

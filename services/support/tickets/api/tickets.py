@@ -13,6 +13,12 @@ from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 
+from garant import events
+from garant.client.author import current_author
+from garant.client.fields import ID
+from garant.client.support.tickets import LoggedWork, Ticket, TicketDetails, Viewer
+from garant.errors import Conflict, InvalidRequest
+from garant.time import Instant
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.notifications.handover import hand_over
 from services.support.settings import SupportSettings
@@ -36,9 +42,8 @@ from services.support.tickets.ticket_events import (
 )
 from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
 from services.support.tickets.viewers import list_viewers, report_viewer
-from shared import events
-from shared.contracts.fields import ID
-from shared.contracts.support.requests.tickets import (
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.requests.support.tickets import (
     AddNote,
     AssignTicket,
     ChangeSeverity,
@@ -55,12 +60,7 @@ from shared.contracts.support.requests.tickets import (
     Respond,
     TicketFilter,
 )
-from shared.contracts.support.tickets import LoggedWork, Ticket, TicketDetails, Viewer
-from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.errors import Conflict, InvalidRequest
-from shared.time import Instant
 from shared.web.api import IdempotencyKey
-from shared.web.author import current_author
 
 TicketId = Annotated[str, Path(pattern=ID)]
 StatusChange = Literal["close", "reopen", "withdraw"]

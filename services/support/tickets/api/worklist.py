@@ -7,6 +7,10 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine
 
+from garant.client.author import current_author
+from garant.client.support.outbox import ListedEmail
+from garant.client.support.tickets import TicketCounts
+from garant.client.support.worklist import OpenTickets, TicketGroup, Worklist
 from services.support.tickets.find_tickets import count_tickets
 from services.support.tickets.worklist import (
     read_open_tickets,
@@ -14,11 +18,7 @@ from services.support.tickets.worklist import (
     read_undelivered,
     read_worklist,
 )
-from shared.contracts.support.outbox import ListedEmail
-from shared.contracts.support.tickets import TicketCounts
-from shared.contracts.support.worklist import OpenTickets, TicketGroup, Worklist
 from shared.database import Clock, read_transaction
-from shared.web.author import current_author
 
 
 def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:

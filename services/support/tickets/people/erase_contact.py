@@ -19,6 +19,8 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
 
+from garant.client.support.contacts import ErasedContact
+from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.tagged_addresses import has_any_tag, read_owners
 from services.support.email.reading.received_emails import get_message, lock_inbox
 from services.support.email.sending.outbox import erase_recipient, erase_statements
@@ -38,9 +40,7 @@ from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import remove_people
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import email_origin, follow_move
-from shared.contracts.support.contacts import ErasedContact
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.errors import InvalidRequest, NotFound
 
 log = structlog.get_logger()
 

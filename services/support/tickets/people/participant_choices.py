@@ -8,9 +8,9 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, func, select
 
+from garant.client.author import current_author
 from services.support.tables import messages, participant_choices
 from shared.database import upsert
-from shared.web.author import current_author
 
 
 def address_digest(address: str) -> str:

@@ -12,6 +12,8 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, func, select
 
+from garant.client.support.contacts import Recipient
+from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.email.reading.own_addresses import (
     is_colleague,
@@ -27,8 +29,6 @@ from services.support.tickets.people.recipient import find_recipient
 from services.support.tickets.people.thread_emails import ThreadEmail, read_thread_emails
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_events import email_origin, lock_ticket
-from shared.contracts.support.contacts import Recipient
-from shared.errors import InvalidRequest, NotFound
 
 MOST_COPIES = 20
 """How many people get copies without being chosen by staff."""

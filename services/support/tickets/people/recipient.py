@@ -6,12 +6,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
+from garant.client.support.contacts import Recipient
+from garant.errors import NotFound
 from services.support.contacts.contacts import get_contact
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.tables import messages
 from services.support.tickets.ticket_events import opening_email
-from shared.contracts.support.contacts import Recipient
-from shared.errors import NotFound
 
 BY_CUSTOMER = ("opened", "joined", "released")
 """The states of emails that customers wrote."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
+from garant.events import Source
+from garant.events.codec import encode, encode_entry
 from services.status.api import build_api
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.terms.api import terms_routes
 from shared.database import wall_clock
-from shared.events import Source
-from shared.events.codec import encode, encode_entry
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
 from tests.commands.helper import TOKEN, serve_api

@@ -11,13 +11,13 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cli.commands.terms_preview import merge_warnings
-from shared.events import TermsPublishedV3
+from garant.events import TermsPublishedV3
+from garant.terms import BUILT_IN, WEEKDAYS, Allowances, Cap, Termination, Week
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.first_use import find_first_uses
 from shared.terms.drafts.preview import compare_terms
 from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.traps import find_currency_traps, find_traps
-from shared.terms.model import BUILT_IN, WEEKDAYS, Allowances, Cap, Termination, Week
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.commands.helper import garant
 

@@ -11,14 +11,8 @@ import yaml
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from shared.events import TermsPublished, TermsPublishedV2, terms_event
-from shared.terms.drafts.draft_json import DraftInvalid, read_draft
-from shared.terms.drafts.findings import CONTRADICTIONS
-from shared.terms.drafts.shapes import SHAPES, shape_terms
-from shared.terms.drafts.template import file_fields, format_yaml
-from shared.terms.drafts.traps import find_traps
-from shared.terms.drafts.zones import suggest_zone
-from shared.terms.model import (
+from garant.events import TermsPublished, TermsPublishedV2, terms_event
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_SUPPORT,
     BUILT_IN_UPTIME,
@@ -34,6 +28,12 @@ from shared.terms.model import (
     Tiers,
     Week,
 )
+from shared.terms.drafts.draft_json import DraftInvalid, read_draft
+from shared.terms.drafts.findings import CONTRADICTIONS
+from shared.terms.drafts.shapes import SHAPES, shape_terms
+from shared.terms.drafts.template import file_fields, format_yaml
+from shared.terms.drafts.traps import find_traps
+from shared.terms.drafts.zones import suggest_zone
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.commands.helper import garant, run
 

@@ -7,6 +7,7 @@ from datetime import date
 import pytest
 
 from cli.commands.terms import read_terms
+from garant.terms import BUILT_IN, HolidayHours, Week
 from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.public_holidays import (
     default_years,
@@ -14,7 +15,6 @@ from shared.terms.drafts.public_holidays import (
     read_region,
     suggest_regions,
 )
-from shared.terms.model import BUILT_IN, HolidayHours, Week
 from tests.commands.helper import garant, run
 
 

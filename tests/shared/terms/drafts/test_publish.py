@@ -13,15 +13,15 @@ from msgspec.structs import replace
 from cli.commands.terms import read_terms
 from cli.publish import Unpublishable, publish_lines, read_events
 from cli.publish_terms import check_against_installation
+from garant.client import STATUS, RequestRefused
+from garant.events import TermsPublishedV3, terms_event
+from garant.events.codec import decode_event, encode
+from garant.terms import BUILT_IN, CreditTerms
 from services.billing.api import build_api as build_billing_api
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
-from shared.contracts.client import STATUS, RequestRefused
 from shared.database import wall_clock
-from shared.events import TermsPublishedV3, terms_event
-from shared.events.codec import decode_event, encode
 from shared.terms.drafts.preview import request_body
-from shared.terms.model import BUILT_IN, CreditTerms
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, refusal, run, serve_api
 from tests.shared.terms.drafts.status_api import serve_terms

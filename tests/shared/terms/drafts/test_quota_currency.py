@@ -9,11 +9,11 @@ import pytest
 from fastapi import FastAPI
 from msgspec.structs import replace
 
-from shared.contracts.client import BILLING, STATUS, SUPPORT
-from shared.events import TermsPublishedV2
+from garant.client import BILLING, STATUS, SUPPORT
+from garant.events import TermsPublishedV2
+from garant.terms import BUILT_IN, Plan, QuotaTerms
 from shared.terms.drafts.preview import preview_terms
 from shared.terms.drafts.quota_currency import find_quota_mismatch
-from shared.terms.model import BUILT_IN, Plan, QuotaTerms
 from tests.commands.helper import serve_api
 
 

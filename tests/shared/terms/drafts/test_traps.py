@@ -8,12 +8,8 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
-from shared.events import terms_event
-from shared.terms.drafts.example_credits import PRICE, outage_credit
-from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
-from shared.terms.drafts.shapes import SHAPES
-from shared.terms.drafts.traps import find_date_traps, find_traps
-from shared.terms.model import (
+from garant.events import terms_event
+from garant.terms import (
     BUILT_IN,
     BUILT_IN_OUTAGE,
     BUILT_IN_SUPPORT,
@@ -34,7 +30,11 @@ from shared.terms.model import (
     Tier,
     Tiers,
 )
-from shared.time import MINUTE
+from garant.time import MINUTE
+from shared.terms.drafts.example_credits import PRICE, outage_credit
+from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
+from shared.terms.drafts.shapes import SHAPES
+from shared.terms.drafts.traps import find_date_traps, find_traps
 from tests.sla.story import Story, granted, lasting, started
 
 

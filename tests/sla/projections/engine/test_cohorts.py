@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
+from garant import events
+from garant.events.codec import encode_state
+from garant.time import HOUR
 from services.sla.projections.engine import sla_projection
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView, availability_between
 from services.sla.projections.promises.uptime import uptime_credit
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
-from shared import events
-from shared.events.codec import encode_state
-from shared.time import HOUR
 from tests.sla.story import (
     Story,
     announced,

@@ -8,8 +8,8 @@ from fractions import Fraction
 
 import pytest
 
+from garant.terms import Exact, Terms, Tier, Tiers
 from services.sla.projections.measures import subscriptions
-from shared.terms.model import Exact, Terms, Tier, Tiers
 from tests.sla.story import (
     HOUR,
     Story,

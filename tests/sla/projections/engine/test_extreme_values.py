@@ -10,12 +10,8 @@ import os
 from random import Random
 from typing import get_args
 
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.projections.states.state_codec import decode_states, encode_states
-from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
-from shared import events
-from shared.events.codec import (
+from garant import events
+from garant.events.codec import (
     Undecodable,
     decode_emitted_event,
     decode_probe_event,
@@ -25,7 +21,11 @@ from shared.events.codec import (
     state_decoder,
     type_of,
 )
-from shared.time import DAY, HOUR, MINUTE
+from garant.time import DAY, HOUR, MINUTE
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.states.state_codec import decode_states, encode_states
+from services.sla.projections.states.uptime_projection import TargetState, apply_probe_event
 from shared.topics import MAX_RECORD_BYTES
 from tests.sla.extreme_values import Extremes
 from tests.sla.story import instant

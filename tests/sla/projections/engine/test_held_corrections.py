@@ -5,10 +5,10 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
+from garant.events import ClockAdvanced, CreditGranted, DowntimeCorrected, MonthClosed, SubscriptionStarted
+from garant.events.codec import encode, encode_state
+from garant.time import DAY, HOUR, MINUTE, Instant
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
-from shared.events import ClockAdvanced, CreditGranted, DowntimeCorrected, MonthClosed, SubscriptionStarted
-from shared.events.codec import encode, encode_state
-from shared.time import DAY, HOUR, MINUTE, Instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history

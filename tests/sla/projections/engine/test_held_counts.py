@@ -6,10 +6,10 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from shared.events import ClockAdvanced, SubscriptionStarted
-from shared.events.codec import encode
-from shared.events.count_batches import batch_counts
-from shared.time import DAY, HOUR, MINUTE
+from garant.events import ClockAdvanced, SubscriptionStarted
+from garant.events.codec import encode
+from garant.events.count_batches import batch_counts
+from garant.time import DAY, HOUR, MINUTE
 from tests.effort import tries
 from tests.oracle.compare import difference
 from tests.oracle.random_v3_histories import v3_history

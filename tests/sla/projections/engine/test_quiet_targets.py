@@ -8,14 +8,15 @@ from random import Random
 
 import pytest
 
+from garant import events
+from garant.events import Event
+from garant.terms import Exact
+from garant.time import DAY, HOUR, Instant
 from services.sla.projections.engine import sla_projection
 from services.sla.projections.engine.quiet_targets import QuietTargets
 from services.sla.projections.engine.timeline_store import TimelineStore
 from services.sla.projections.measures.timeline import NEVER, Timeline
-from shared import calendar, events
-from shared.events import Event
-from shared.terms.model import Exact
-from shared.time import DAY, HOUR, Instant
+from shared import calendar
 from tests.effort import tries
 from tests.sla.story import (
     Story,

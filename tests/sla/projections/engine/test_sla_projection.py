@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.events import EmittedEvent, EventRejected, Source
+from garant.events.codec import encode, encode_entry
+from garant.terms import BUILT_IN, WEEKDAYS, Week
+from garant.time import Instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import JournalCorrupted, SlaProjection
-from shared import events
-from shared.events import EmittedEvent, EventRejected, Source
-from shared.events.codec import encode, encode_entry
-from shared.terms.model import BUILT_IN, WEEKDAYS, Week
-from shared.time import Instant
 from tests.sla.story import (
     HOUR,
     Story,

@@ -11,11 +11,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from garant import events
+from garant.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
+from garant.events.codec import Undecodable, decode_event, encode_state, state_decoder
+from garant.time import DAY, format_instant, parse_instant
 from services.sla.runtime.sla_snapshots import Snapshot
-from shared import events
-from shared.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
-from shared.events.codec import Undecodable, decode_event, encode_state, state_decoder
-from shared.time import DAY, format_instant, parse_instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from shared.events import EmittedEvent, TermsNoticeDue
-from shared.events.codec import encode
-from shared.terms.model import BUILT_IN, BUILT_IN_VERSION
+from garant.events import EmittedEvent, TermsNoticeDue
+from garant.events.codec import encode
+from garant.terms import BUILT_IN, BUILT_IN_VERSION
 from shared.terms.versions import TermsVersions
 from tests.sla.other_terms import publish
 from tests.sla.story import (

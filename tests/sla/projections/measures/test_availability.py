@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shared.events import State
+from garant.events import State
 from tests.sla.story import (
     HOUR,
     Story,

@@ -7,12 +7,12 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
+from garant import events
+from garant.terms import Maintenance, MaintenanceLimit
+from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
-from shared import events
-from shared.terms.model import Maintenance, MaintenanceLimit
-from shared.time import HOUR, MINUTE, parse_instant
 from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
 from tests.sla.story import Story, announced, corrected, lasting, months, reasons, totals
 

@@ -7,22 +7,10 @@ from decimal import Decimal
 import pytest
 from msgspec.structs import replace
 
-from shared.terms.model import (
-    BUILT_IN_QUOTA,
-    CreditTerms,
-    Exact,
-    OutageTerms,
-    PerDay,
-)
-from shared.time import DAY, HOUR
+from garant.terms import BUILT_IN_QUOTA, CreditTerms, Exact, OutageTerms, PerDay
+from garant.time import DAY, HOUR
 from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
-from tests.sla.story import (
-    changed,
-    granted,
-    lasting,
-    months,
-    totals,
-)
+from tests.sla.story import changed, granted, lasting, months, totals
 
 TEN_PERCENT = uptime(credit=tiers(("99.9", "10")))
 OUTAGE = lasting("2026-11-20 23:00", 2 * HOUR)

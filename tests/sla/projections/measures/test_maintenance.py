@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shared.events import Event, MonthClosed
+from garant.events import Event, MonthClosed
 from tests.sla.story import (
     HOUR,
     Story,

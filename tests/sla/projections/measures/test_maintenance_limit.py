@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from shared.terms.model import Maintenance, MaintenanceLimit, OutageTerms, StartedDay
-from shared.time import HOUR
+from garant.terms import Maintenance, MaintenanceLimit, OutageTerms, StartedDay
+from garant.time import HOUR
 from tests.sla.other_terms import promise, publish, run_november, run_quarter, subscribed, uptime
 from tests.sla.story import announced, corrected, months, started, state, totals
 

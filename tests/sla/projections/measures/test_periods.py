@@ -6,8 +6,8 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
-from shared.terms.model import BUILT_IN, OutageTerms, Plan, StartedDay
-from shared.time import HOUR
+from garant.terms import BUILT_IN, OutageTerms, Plan, StartedDay
+from garant.time import HOUR
 from tests.sla.other_terms import promise, publish, run_november, run_quarter, subscribed, tiers, uptime
 from tests.sla.story import (
     Story,

@@ -4,24 +4,11 @@ from __future__ import annotations
 
 from datetime import date
 
-from shared.events import terms_event
-from shared.terms.model import (
-    WEEKDAYS,
-    Maintenance,
-    MaintenanceLimit,
-    OutageTerms,
-    StartedDay,
-    Week,
-)
-from shared.time import HOUR
+from garant.events import terms_event
+from garant.terms import WEEKDAYS, Maintenance, MaintenanceLimit, OutageTerms, StartedDay, Week
+from garant.time import HOUR
 from tests.sla.other_terms import promise, run_quarter, subscribed, uptime
-from tests.sla.story import (
-    changed,
-    granted,
-    lasting,
-    months,
-    observed,
-)
+from tests.sla.story import changed, granted, lasting, months, observed
 
 NIGHTS = Week(**dict.fromkeys(WEEKDAYS, (("00:00", "04:00"), ("22:00", "24:00"))))
 

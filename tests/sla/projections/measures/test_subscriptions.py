@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from shared.events.codec import encode
+from garant.events.codec import encode
 from tests.sla.story import (
     HOUR,
     Story,

@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from garant.events.codec import Undecodable, decode_event, encode
+from garant.terms import BUILT_IN, HolidayHours, Week, weekly_minutes
+from garant.time import HOUR, MINUTE, parse_instant
 from services.sla.projections.measures.support_hours import SupportHours
-from shared.events.codec import Undecodable, decode_event, encode
-from shared.terms.model import BUILT_IN, HolidayHours, Week, weekly_minutes
-from shared.time import HOUR, MINUTE, parse_instant
 from tests.oracle.support_hours import OpenMinutes
 from tests.sla.story import Story, instant, published, reasons
 from tests.sla.support_story import hours, local, support_with

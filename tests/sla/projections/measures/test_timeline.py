@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from garant.events import State
 from services.sla.projections.measures.timeline import (
     NEVER,
     Timeline,
@@ -15,7 +16,6 @@ from services.sla.projections.measures.timeline import (
     spans_between,
     steady_until,
 )
-from shared.events import State
 from tests.sla.story import (
     HOUR,
     Story,

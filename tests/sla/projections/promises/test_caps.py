@@ -8,25 +8,10 @@ from itertools import permutations
 import pytest
 from msgspec.structs import replace
 
-from shared.terms.model import (
-    Cap,
-    CreditTerms,
-    LateCredit,
-    OutageTerms,
-    StartedDay,
-)
-from shared.time import HOUR
+from garant.terms import Cap, CreditTerms, LateCredit, OutageTerms, StartedDay
+from garant.time import HOUR
 from tests.sla.other_terms import promise, publish, run_november, run_quarter, tiers, uptime
-from tests.sla.story import (
-    Story,
-    cancelled,
-    corrected,
-    credits,
-    granted,
-    lasting,
-    started,
-    totals,
-)
+from tests.sla.story import Story, cancelled, corrected, credits, granted, lasting, started, totals
 from tests.sla.support_story import answered, hours, opened
 
 OUTAGES = [lasting(f"2026-11-{day} 10:00", 2 * HOUR) for day in (11, 12, 13)]

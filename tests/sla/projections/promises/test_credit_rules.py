@@ -6,7 +6,7 @@ from decimal import Decimal
 
 import pytest
 
-from shared.terms.model import Claim, CreditTerms, Exact, OutageTerms, PerDay, Plan, StartedDay, Tier, Tiers
+from garant.terms import Claim, CreditTerms, Exact, OutageTerms, PerDay, Plan, StartedDay, Tier, Tiers
 from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
 from tests.sla.story import cancelled, changed, credits, granted, months, totals
 

@@ -6,9 +6,9 @@ from datetime import date
 
 import pytest
 
+from garant import events
+from garant.terms import BUILT_IN, HolidayHours
 from services.sla.projections.engine.tickets import Tickets
-from shared import events
-from shared.terms.model import BUILT_IN, HolidayHours
 from tests.sla.story import Story, cancelled, changed, instant, published, reasons, started
 from tests.sla.support_story import (
     answered,

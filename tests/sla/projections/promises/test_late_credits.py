@@ -7,21 +7,11 @@ from itertools import permutations
 
 import pytest
 
-from shared import events
-from shared.events.codec import decode_emitted_event
-from shared.terms.model import (
-    Claim,
-    CreditTerms,
-    LateCredit,
-    RepeatedMisses,
-)
+from garant import events
+from garant.events.codec import decode_emitted_event
+from garant.terms import Claim, CreditTerms, LateCredit, RepeatedMisses
 from tests.sla.other_terms import promise, subscribed
-from tests.sla.story import (
-    cancelled,
-    granted,
-    instant,
-    totals,
-)
+from tests.sla.story import cancelled, granted, instant, totals
 from tests.sla.support_story import answered, hours, opened, withdrawn
 
 RECEIVED, MONDAY = "2026-11-27 15:00", "2026-11-30 09:30"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shared.terms.model import Maintenance, OutageTerms, StartedDay
-from shared.time import MINUTE
+from garant.terms import Maintenance, OutageTerms, StartedDay
+from garant.time import MINUTE
 from tests.sla.other_terms import promise, publish, run_november, subscribed, uptime
 from tests.sla.story import announced, lasting, months, observed, state, totals
 

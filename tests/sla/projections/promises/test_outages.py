@@ -6,7 +6,7 @@ from datetime import date
 
 import pytest
 
-from shared.terms.model import Exact
+from garant.terms import Exact
 from tests.sla.story import (
     HOUR,
     Story,

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from shared import events
-from shared.terms.model import BUILT_IN, QuotaTerms
+from garant import events
+from garant.terms import BUILT_IN, QuotaTerms
 from tests.sla.story import Story, cancelled, changed, published, reasons, started
 from tests.sla.support_story import answered, classified, logged, opened, recounted, subscribed, summarize
 

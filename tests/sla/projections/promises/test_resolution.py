@@ -7,17 +7,10 @@ from datetime import date
 import pytest
 from msgspec.structs import replace
 
-from shared import events
-from shared.terms.model import (
-    Allowances,
-    FirstResponseTerms,
-    Week,
-)
+from garant import events
+from garant.terms import Allowances, FirstResponseTerms, Week
 from tests.sla.other_terms import promise, subscribed
-from tests.sla.story import (
-    instant,
-    reasons,
-)
+from tests.sla.story import instant, reasons
 from tests.sla.support_story import hours, local, opened, severity
 
 

@@ -9,22 +9,14 @@ import pytest
 from msgspec import msgpack
 from msgspec.structs import replace
 
+from garant.events.codec import encode_state, state_decoder
+from garant.events.terms import terms_event
+from garant.terms import BUILT_IN, BUILT_IN_QUOTA, Allowances, FirstResponseTerms, Plan, QuotaTerms, Week
+from garant.time import parse_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.ticket_store import TicketStore
 from services.sla.projections.promises import quota
 from shared import calendar
-from shared.events.codec import encode_state, state_decoder
-from shared.events.terms import terms_event
-from shared.terms.model import (
-    BUILT_IN,
-    BUILT_IN_QUOTA,
-    Allowances,
-    FirstResponseTerms,
-    Plan,
-    QuotaTerms,
-    Week,
-)
-from shared.time import parse_instant
 from tests.sla.story import Story, changed, instant, started
 from tests.sla.support_story import (
     answered,

@@ -6,16 +6,10 @@ from decimal import Decimal
 
 import pytest
 
-from shared.terms.model import (
-    Termination,
-)
-from shared.time import HOUR
+from garant.terms import Termination
+from garant.time import HOUR
 from tests.sla.other_terms import promise, run_quarter, uptime
-from tests.sla.story import (
-    corrected,
-    lasting,
-    months,
-)
+from tests.sla.story import corrected, lasting, months
 
 
 def down(month, length=2):

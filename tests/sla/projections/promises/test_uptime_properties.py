@@ -8,9 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
 
-from services.sla.projections.states.state_codec import decode_states, encode_states
-from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
-from shared.events import (
+from garant.events import (
     CheckOutcome,
     ProbeEvent,
     ProbeResult,
@@ -19,7 +17,9 @@ from shared.events import (
     TargetsObserved,
     TargetStateChanged,
 )
-from shared.time import HOUR, MINUTE, SECOND, Instant
+from garant.time import HOUR, MINUTE, SECOND, Instant
+from services.sla.projections.states.state_codec import decode_states, encode_states
+from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
 from tests.effort import tries
 from tests.sla.probe_story import T0, Outcome, UptimeStory, declared, result
 

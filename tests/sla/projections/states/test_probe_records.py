@@ -7,13 +7,13 @@ from random import Random
 import pytest
 from msgspec import structs
 
+from garant.events import MAX_RESULTS, CheckOutcome, ProbeResults, TargetDeclared
+from garant.events.codec import Undecodable, decode_probe_event, encode
+from garant.time import MINUTE, Instant
 from services.sla.projections.states import shared_steps, target_state
 from services.sla.projections.states.probe_records import apply_probe_records
 from services.sla.projections.states.state_codec import encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
-from shared.events import MAX_RESULTS, CheckOutcome, ProbeResults, TargetDeclared
-from shared.events.codec import Undecodable, decode_probe_event, encode
-from shared.time import MINUTE, Instant
 from tests.sla.probe_story import T0, declared, result
 
 CHECKS, LOCATIONS, TARGETS = ("icmp", "tcp:443", "tcp:8443"), ("zrh", "gva", "fra"), ("app", "db", "mail")

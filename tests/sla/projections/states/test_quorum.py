@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from garant.time import HOUR, MINUTE, SECOND
 from services.sla.projections.states.uptime_projection import MAX_UNDECIDED
-from shared.time import HOUR, MINUTE, SECOND
 from tests.sla.probe_story import T0, WORDS, UptimeStory, declared, result, timeline
 
 TWO = ("zrh", "gva")

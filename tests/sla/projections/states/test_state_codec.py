@@ -6,6 +6,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from garant.events.codec import encode_state, state_decoder
+from garant.money import Amount
+from garant.time import Instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.ticket_store import TicketStore
 from services.sla.projections.engine.timeline_store import MAX_PACKED, TimelineStore
@@ -14,9 +17,6 @@ from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.states.state_codec import decode_states, encode_states
 from services.sla.projections.states.uptime_projection import TargetState
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
-from shared.events.codec import encode_state, state_decoder
-from shared.money import Amount
-from shared.time import Instant
 from tests.sla.example_states import long_story, probe_records
 from tests.sla.probe_story import T0, UptimeStory, declared
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shared.events import TargetStateChanged
-from shared.time import MINUTE, Instant, parse_instant
+from garant.events import TargetStateChanged
+from garant.time import MINUTE, Instant, parse_instant
 from tests.sla.probe_story import T0, WORDS, UptimeStory, declared, evidence, result, timeline
 
 

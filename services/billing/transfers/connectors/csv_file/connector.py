@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pydantic_settings import SettingsConfigDict
 
+from garant.money import Amount, format_amount
 from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,
@@ -22,7 +23,6 @@ from services.billing.transfers.connectors.csv_file.spreadsheet import (
     parse_cell_amount,
     parse_sheet,
 )
-from shared.money import Amount, format_amount
 from shared.security.private_files import write_atomically
 from shared.settings import Settings
 

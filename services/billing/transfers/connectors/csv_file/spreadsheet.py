@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from shared.money import Amount
+from garant.money import Amount
 from shared.user_input.errors import TableUnreadable, UnreadableValue
 from shared.user_input.numbers import read_amount
 from shared.user_input.sheets.csv_rows import CsvRow, find_header, split_lines, split_rows

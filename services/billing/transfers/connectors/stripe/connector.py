@@ -10,6 +10,8 @@ from typing import Any, Literal
 
 import stripe
 
+from garant.money import format_amount
+from garant.time import Instant
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
 from services.billing.transfers.connectors.stripe.amounts import to_stripe
 from services.billing.transfers.connectors.stripe.client import (
@@ -44,8 +46,6 @@ from services.billing.transfers.connectors.stripe.placed_credits import (
 from services.billing.transfers.connectors.stripe.refunds import PLAIN_REFUNDS, add_plain_refunds
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from services.billing.transfers.connectors.stripe.taxes import read_tax
-from shared.money import format_amount
-from shared.time import Instant
 
 _Kind = Literal["items", "credit notes"]
 _PAGE = 100

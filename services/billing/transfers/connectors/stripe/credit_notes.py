@@ -8,6 +8,7 @@ from typing import Any
 
 import stripe
 
+from garant.money import format_amount
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.stripe.amounts import from_stripe, round_down, round_up, to_stripe
 from services.billing.transfers.connectors.stripe.client import NET, REFERENCE, Json
@@ -19,7 +20,6 @@ from services.billing.transfers.connectors.stripe.invoices import (
 from services.billing.transfers.connectors.stripe.refunds import PLAIN_REFUNDS, add_plain_refunds
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from services.billing.transfers.connectors.stripe.taxes import read_tax
-from shared.money import format_amount
 
 PAY_OUT = "pay the credit out, and settle it on its page or with `garant credit settle`"
 _MOST_PREVIEWS = 3

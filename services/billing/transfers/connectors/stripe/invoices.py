@@ -9,9 +9,9 @@ from typing import Any
 
 import stripe
 
+from garant.time import DAY, SECOND, Instant
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.stripe.client import REFERENCE, Json, metadata_of, read_pages
-from shared.time import DAY, SECOND, Instant
 
 ISSUED = ("open", "paid", "uncollectible")
 """The states of invoices that were issued and are valid."""

@@ -6,6 +6,8 @@ from fractions import Fraction
 
 import stripe
 
+from garant.money import Amount, format_amount, parse_amount
+from garant.time import SECOND, Instant
 from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,
@@ -17,8 +19,6 @@ from services.billing.transfers.connectors.stripe.client import NET, Json, metad
 from services.billing.transfers.connectors.stripe.credit_notes import PAY_OUT
 from services.billing.transfers.connectors.stripe.invoices import ISSUED
 from services.billing.transfers.connectors.stripe.taxes import gross_up
-from shared.money import Amount, format_amount, parse_amount
-from shared.time import SECOND, Instant
 
 WRITTEN = "garant_written"
 """The key of the metadata with the amount that we gave an item, which shows whether somebody changed it."""

@@ -10,8 +10,8 @@ from typing import Any
 
 import requests
 
+from garant.time import Instant
 from services.billing.transfers.connectors.connector import CreditWaits, SystemFailed, SystemUnreachable
-from shared.time import Instant
 
 OLDEST_SERIES, NEWEST_SERIES = (6, 0), (8, 2)
 """The series of Tryton that the connector was tested with. A newer one is tried."""

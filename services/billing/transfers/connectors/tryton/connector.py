@@ -8,6 +8,7 @@ from typing import Any
 from pydantic import Field, SecretStr
 from pydantic_settings import SettingsConfigDict
 
+from garant.money import Amount
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
 from services.billing.transfers.connectors.tryton.charge import LINE, Charge, find_charge, line_amount
 from services.billing.transfers.connectors.tryton.client import (
@@ -18,7 +19,6 @@ from services.billing.transfers.connectors.tryton.client import (
     encode_date,
     encode_instant,
 )
-from shared.money import Amount
 from shared.settings import Settings
 
 INVOICE = "account.invoice"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from garant.errors import OperatorError
 from services.billing.transfers.connectors.connector import CreditWaits
 from services.billing.transfers.connectors.tryton.charge import LINE
 from services.billing.transfers.connectors.tryton.client import (
@@ -13,7 +14,6 @@ from services.billing.transfers.connectors.tryton.client import (
     format_series,
 )
 from services.billing.transfers.connectors.tryton.connector import INVOICE, TrytonSettings
-from shared.errors import OperatorError
 from shared.runtime.diagnosis import Diagnosis
 
 _TIMEOUT_S = 8

@@ -10,6 +10,7 @@ import requests
 from pydantic import Field, SecretStr
 from pydantic_settings import SettingsConfigDict
 
+from garant.money import Amount, format_amount
 from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,
@@ -17,7 +18,6 @@ from services.billing.transfers.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
-from shared.money import Amount, format_amount
 from shared.settings import Settings
 from shared.web.retry_after import parse_retry_after
 from shared.web.webhook_signature import signed_headers

@@ -1,0 +1,1 @@
+"""What other programs import: `garant.events`, `garant.client` and `garant.replay`."""

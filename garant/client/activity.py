@@ -1,0 +1,22 @@
+"""The activity log, of which billing, support and status each keep a part."""
+
+from __future__ import annotations
+
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+
+
+class Activity(Answer):
+    """A change that a person or a program made."""
+
+    position: str = Field(description="Sorts the changes of all services by time; `after` takes it")
+    at: Time
+    author: str | None = Field(description="A staff id; null: a program that named nobody")
+    action: str = Field(description="Such as invoice.voided")
+    subject: str | None = Field(description="The id of the object that was changed")
+    account: str | None
+    reason: str | None
+
+
+LIST_ACTIVITY = Endpoint("GET", "/activity", list[Activity])

@@ -1,0 +1,156 @@
+"""Billing's answers and endpoints for customers and their VAT.
+
+Addresses are structured, as the Swiss QR-bill wants them, and within its lengths. They may be in any script.
+Only billing checks numbers, so commands start without stdnum.
+"""
+
+from __future__ import annotations
+
+import re
+from types import NoneType
+from typing import TYPE_CHECKING, Annotated
+
+from garant.choices import Language
+from garant.client.answer import AfterValidator, Answer, BeforeValidator, ConfigDict, Field, StringConstraints
+from garant.client.endpoint import Endpoint
+from garant.email_address import InvalidAddress, normalize_address
+from garant.text import clean_text
+
+if TYPE_CHECKING:
+    from pydantic import ValidationInfo
+
+SWISS = ("CH", "LI")
+"""The countries with Swiss VAT and Swiss account numbers."""
+
+_PLAIN = str.maketrans({"’": "'", "‘": "'", "–": "-"})
+"""What word processors put in place of a keyboard's characters."""
+
+_VAT_PREFIXES = {"GR": "EL", "MC": "FR"}
+"""What VAT numbers begin with where that is not the country's code."""
+
+_GARBLED = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffd-\uffff]")
+
+
+def _tidy(text: object) -> object:
+    """A text in one line, without the odd spaces and invisible characters that come with pasting."""
+    if not isinstance(text, str):
+        return text
+    text = " ".join(clean_text(text).translate(_PLAIN).split())
+    if _GARBLED.search(text):
+        raise ValueError("it has a control character or a garbled letter; type it again")
+    return text
+
+
+_Tidy = BeforeValidator(_tidy)
+_Name = Annotated[str, StringConstraints(min_length=1, max_length=70), _Tidy]
+TextLine = Annotated[str, StringConstraints(max_length=70), _Tidy]
+LongLine = Annotated[str, StringConstraints(max_length=300), _Tidy]
+_Number = Annotated[str, StringConstraints(max_length=16), _Tidy]
+_PostalCode = Annotated[str, StringConstraints(min_length=1, max_length=16), _Tidy]
+_Town = Annotated[str, StringConstraints(min_length=1, max_length=35), _Tidy]
+
+
+def _check_country(code: str) -> str:
+    if not re.fullmatch("[A-Z]{2}", code):
+        raise ValueError("write the country's code, like CH")
+    return code
+
+
+def _check_email(address: str) -> str:
+    try:
+        return normalize_address(address) if address else ""
+    except InvalidAddress as error:
+        raise ValueError(f"that is not an email address: {error}") from None
+
+
+def check_vat_number(number: str, country: str) -> str:
+    """The number in its usual form, a Swiss one without MWST, TVA or IVA. Raises ValueError where its check
+    digits are wrong."""
+    from stdnum import get_cc_module
+    from stdnum.ch import uid
+    from stdnum.exceptions import ValidationError as InvalidNumber
+
+    # Liechtenstein has Swiss VAT, but numbers of its own, without check digits.
+    if country == "LI" and (
+        own := re.fullmatch(r"(?:LI|MWST(?:NR)?)?([0-9]{5})(?:MWST)?", re.sub(r"[\s.-]", "", number.upper()))
+    ):
+        return f"LI{own[1]}"
+    try:
+        if country in SWISS:
+            return str(uid.format(uid.validate(re.sub(r"\s*(MWST|TVA|IVA|VAT)\s*$", "", number.upper()))))
+        module = get_cc_module(country, "vat")
+        if module is None:
+            return number
+        prefix = _VAT_PREFIXES.get(country, country)
+        return prefix + str(module.validate(number.removeprefix(country))).removeprefix(prefix)
+    except InvalidNumber as error:
+        example = {"CH": "CHE-116.281.710", "LI": "54321"}.get(country, f"one of {country}")
+        raise ValueError(f"{number!r} is not a VAT number ({error}); it must be like {example}") from None
+
+
+def _check_own_vat_number(number: str, info: ValidationInfo) -> str:
+    return check_vat_number(number, info.data.get("country", "CH")) if number else ""
+
+
+Email = Annotated[str, AfterValidator(_check_email)]
+VatNumber = Annotated[str, StringConstraints(max_length=30), _Tidy, AfterValidator(_check_own_vat_number)]
+
+
+class Party(Answer):
+    """A company or person with its address and VAT number ("" if it has none)."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True, from_attributes=False, coerce_numbers_to_str=True)
+
+    name: _Name
+    street: TextLine = ""
+    building_number: _Number = ""
+    postal_code: _PostalCode
+    town: _Town
+    country: Annotated[str, AfterValidator(_check_country)] = "CH"
+    vat_number: VatNumber = ""
+
+
+class Customer(Party):
+    """The billing details of an account. `reference` is what the customer wants to read on its invoices, such
+    as an order number. Without `language` invoices are in the subscription's, and without `email` nobody gets
+    them. A name is enough to store them; invoices wait for the address."""
+
+    postal_code: _Number = ""
+    town: Annotated[str, StringConstraints(max_length=35), _Tidy] = ""
+    state: TextLine = Field(
+        default="", exclude_if=lambda state: not state, description="Or province; absent if there is none"
+    )
+    reference: TextLine = ""
+    language: Language | None = None
+    email: Email = ""
+
+
+CUSTOMER_FIELDS = tuple(Party.__annotations__ | Customer.__annotations__)
+"""The names of a customer's billing details, for code that must not load pydantic."""
+
+
+class StoredCustomer(Customer):
+    """Billing details as they were stored."""
+
+    printed_as: dict[str, str] = Field(
+        default={},
+        exclude_if=lambda fields: not fields,
+        description="How PDFs print the fields whose script their font lacks; absent if there are none",
+    )
+
+
+class CustomerNameResponse(Answer):
+    account: str
+    name: str = Field(description="The company or person who is invoiced")
+
+
+class VatRateResponse(Answer):
+    percent: str | None = Field(description="null: invoices have no VAT, wherever the customer is")
+
+
+LIST_CUSTOMERS = Endpoint("GET", "/customers", list[CustomerNameResponse])
+GET_CUSTOMER_NAMES = Endpoint("GET", "/customer-names", dict[str, str])
+GET_CUSTOMER = Endpoint("GET", "/customers/{account}", Customer)
+PUT_CUSTOMER = Endpoint("PUT", "/customers/{account}", StoredCustomer)
+DELETE_CUSTOMER = Endpoint("DELETE", "/customers/{account}", NoneType)
+GET_VAT_RATE = Endpoint("GET", "/vat", VatRateResponse)

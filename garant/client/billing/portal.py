@@ -1,0 +1,92 @@
+"""Billing's answers and endpoints for the portal.
+
+Each answer names its own fields, so that nothing that staff typed, and no staff id, gets to a customer.
+"""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Any, Literal
+
+from garant.choices import CreditStatus
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import MoneyText, TimeText
+
+
+class OwnSubscription(Answer):
+    subscription: str
+    plan: str | None
+    price: str
+    currency: str
+    term: str
+    starts_on: date
+    ends_on: date | None = Field(description="The first date after it")
+
+
+class OwnAccount(Answer):
+    account: str
+    name: str | None = Field(description="The customer's; null without billing details")
+    seller: str | None = Field(description="The seller's name; null where there is none")
+    zone: str
+    issues_invoices: bool = Field(description="false: the customer gets the invoices from another system")
+    subscriptions: list[OwnSubscription]
+
+
+class OwnInvoice(Answer):
+    """An invoice or a credit note."""
+
+    number: str
+    kind: Literal["invoice", "credit-note"]
+    subscription: str
+    issued_on: date
+    currency: str
+    total: MoneyText
+    due_on: date | None = None
+    term_start: date | None = None
+    term_end: date | None = Field(default=None, description="The first date after the term")
+    is_void: bool = False
+    replaced_by: str | None = None
+    invoice: str | None = Field(default=None, description="The voided invoice that a credit note is for")
+
+
+class OwnCredit(Answer):
+    number: int
+    credit: str
+    subscription: str
+    cause: str
+    period: str
+    booked_at: TimeText
+    status: CreditStatus
+    currency: str
+    granted: MoneyText
+    open: MoneyText
+    incomplete: bool
+    claim_until: date | None
+    forfeits: bool
+
+
+class OwnEntry(Answer):
+    """A revision of a credit, or what was done with it."""
+
+    kind: str
+    amount: MoneyText
+    booked_at: TimeText
+    revision: int | None
+    total: MoneyText | None
+    invoice: str | None = Field(description="One that has a PDF here")
+    document: str | None = Field(description="The other billing system's invoice")
+
+
+class OwnCreditRecord(OwnCredit):
+    entries: list[OwnEntry]
+    claimed_on: date | None
+    claimed_at: TimeText | None = Field(description="When the claim was recorded")
+    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
+
+
+GET_OWN_ACCOUNT = Endpoint("GET", "/portal/accounts/{account}", OwnAccount)
+LIST_OWN_INVOICES = Endpoint("GET", "/portal/accounts/{account}/invoices", list[OwnInvoice])
+LIST_OWN_CREDITS = Endpoint("GET", "/portal/accounts/{account}/credits", list[OwnCredit])
+GET_OWN_CREDIT = Endpoint("GET", "/portal/accounts/{account}/credits/{credit}", OwnCreditRecord)
+CLAIM_OWN_CREDIT = Endpoint("POST", "/portal/accounts/{account}/credits/{credit}/claim", OwnCreditRecord)

@@ -1,0 +1,150 @@
+"""Billing's answers and endpoints for the seller, who sends the invoices."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date, timedelta
+from typing import TYPE_CHECKING, Annotated, Literal
+
+from garant.client.answer import AfterValidator, Answer, ConfigDict, Field, StringConstraints
+from garant.client.billing.customers import SWISS, Email, LongLine, Party, TextLine, VatNumber
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+
+if TYPE_CHECKING:
+    from pydantic import JsonValue, ValidationInfo
+
+SWISS_RATES: list[JsonValue] = [
+    {"since": "2018-01-01", "percent": "7.7"},
+    {"since": "2024-01-01", "percent": "8.1"},
+]
+"""The standard rate of VAT in Switzerland."""
+ALWAYS = date(1970, 1, 1)
+"""The date of a rate that was entered without one."""
+EUR_QR_IBAN_ENDS = date(2027, 11, 1)
+"""From then on a QR-IBAN is for CHF only (QR-bill 2.4). Version 2.3 allows it for EUR too."""
+
+
+def is_qr_iban(account: str) -> bool:
+    """Whether the account takes payments with a QR reference only."""
+    return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
+
+
+class RateFrom(Answer):
+    """A rate of VAT from a date on."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True, from_attributes=False)
+
+    since: date
+    percent: Annotated[str, StringConstraints(pattern=r"^[0-9]{1,2}(\.[0-9]{1,2})?$")]
+
+
+def _own_rates(rates: tuple[RateFrom, ...], info: ValidationInfo) -> tuple[RateFrom, ...]:
+    """Sorts the rates. A seller abroad loses the Swiss ones, which are the default or left from a move."""
+    if info.data.get("country") not in SWISS:
+        rates = tuple(one for one in rates if one.model_dump(mode="json") not in SWISS_RATES)
+    return tuple(sorted(rates, key=lambda rate: rate.since))
+
+
+class Seller(Party):
+    """What the settings file says about whoever sends the invoices."""
+
+    vat_number: VatNumber = Field()
+    """"" for a seller who is not registered for VAT: then invoices have none."""
+    accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(default={})
+    """The IBAN for each currency; that for CHF may be a QR-IBAN. Statements need none."""
+    payment_days: int = Field(default=30, ge=0, le=365)
+    vat_rates: Annotated[tuple[RateFrom, ...], AfterValidator(_own_rates)] = Field(
+        default_factory=lambda: tuple(map(RateFrom.model_validate, SWISS_RATES)),
+        json_schema_extra={"default": SWISS_RATES},
+        validate_default=True,
+    )
+    invoice_prefix: Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}$")] = ""
+    """What numbers begin with, before the year."""
+    reference_prefix: Annotated[str, StringConstraints(pattern="^[0-9]{0,12}$")] = ""
+    """Digits that the bank wants at the beginning of QR references."""
+    email: Email = ""
+    phone: TextLine = ""
+    website: TextLine = ""
+    legal_notice: LongLine = Field(default="", exclude_if=lambda text: not text)
+    """Printed below each invoice, such as the company's register entry and directors."""
+
+    @property
+    def has_swiss_vat(self) -> bool:
+        return self.country in SWISS
+
+    def account_for(self, currency: str) -> str:
+        """The account number for a currency, without blanks. Raises ValueError where there is none or it is
+        impossible."""
+        from stdnum import iban
+        from stdnum.exceptions import ValidationError as InvalidNumber
+
+        if currency not in self.accounts:
+            raise ValueError(f"accounts: there is no IBAN for {currency}")
+        number = self.accounts[currency]
+        try:
+            return str(iban.validate(number))
+        except InvalidNumber as error:
+            raise ValueError(f"accounts.{currency}: {number!r} is not an IBAN: {error}") from None
+
+    def check_account(self, currency: str, issued_on: date | None = None) -> None:
+        """Raises ValueError unless customers can pay into the account for a currency.
+
+        A QR-IBAN is for CHF only. One that is there for EUR already serves for invoices `issued_on` a date
+        while they are due before banks stop accepting that.
+        """
+        if not is_qr_iban(self.account_for(currency)) or currency == "CHF":
+            return
+        if currency == "EUR" and issued_on and issued_on + timedelta(self.payment_days) < EUR_QR_IBAN_ENDS:
+            return
+        raise ValueError(f"accounts.{currency}: a QR-IBAN is for CHF only; enter the account's ordinary IBAN")
+
+
+class IssuerChoice(Answer):
+    model_config = ConfigDict(extra="forbid")
+
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+
+
+class SellerResponse(Answer):
+    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
+    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
+    problem: str | None = Field(description="Why the seller cannot be used")
+    is_required: bool = Field(description="Whether invoices wait until there is a seller")
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+    changed_at: str | None = Field(description="When it was stored")
+    author: str | None = Field(description="Who stored it")
+    can_switch: bool = Field(default=False, description="false: a variable says who issues the invoices")
+    keeps_swiss_vat: bool = Field(default=False, description="Though abroad, until it has its own rates")
+
+
+class IbanChange(Answer):
+    at: Time = Field(description="When it was stored, or found in the file")
+    author: str | None = Field(description="A staff id; null: a program, or the file")
+    source: Literal["file", "database"]
+    currency: str
+    old: str | None
+    new: str | None = Field(description="null: the account was removed")
+
+
+class SellerPreviewResponse(Answer):
+    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
+    credit_notes: int
+    emails: int = Field(description="How many of both are emailed")
+    blocked: int = Field(description="How many subscriptions still get no invoice")
+    problem: str = Field(
+        default="", exclude_if=lambda text: not text, description="Why domestic invoices would wait"
+    )
+
+
+class CurrenciesResponse(Answer):
+    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
+    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+
+
+GET_SELLER = Endpoint("GET", "/seller", SellerResponse)
+PUT_SELLER = Endpoint("PUT", "/seller", SellerResponse)
+PUT_ISSUER = Endpoint("PUT", "/seller/issuer", SellerResponse)
+PREVIEW_SELLER = Endpoint("POST", "/seller/preview", SellerPreviewResponse)
+GET_CURRENCIES = Endpoint("GET", "/seller/currencies", CurrenciesResponse)
+LIST_IBAN_CHANGES = Endpoint("GET", "/seller/iban-changes", list[IbanChange])

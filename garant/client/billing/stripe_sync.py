@@ -1,0 +1,54 @@
+"""Billing's answers and endpoints for Stripe as the source of subscriptions."""
+
+from __future__ import annotations
+
+from types import NoneType
+from typing import Literal
+
+from garant.client.answer import Answer, Field
+from garant.client.billing.imports import RowResponse
+from garant.client.endpoint import Endpoint
+from garant.client.fields import TimeText
+
+
+class ProductSla(Answer):
+    has_sla: bool
+    plan: str = ""
+    deployment: Literal["cloud", "on-premises"] = "cloud"
+    targets: list[str] = Field(default=[])
+    keeps_targets: bool = False
+    without_usage: bool = False
+
+
+class StripeProduct(Answer):
+    product: str
+    name: str
+    subscriptions: int = Field(description="How many have it, and have not ended")
+    sla: ProductSla | None = Field(description="null: nobody has decided yet")
+
+
+class StripeSync(Answer):
+    state: Literal["unavailable", "off", "preview", "following"] = Field(
+        description="unavailable: GARANT_BILLING_INVOICED_BY is not stripe"
+    )
+    is_busy: bool = Field(default=False, description="Whether a comparison or its changes are under way")
+    read_at: TimeText | None = None
+    compared_at: TimeText | None = None
+    problem: str | None = Field(default=None, description="Why the last round failed")
+    unmapped: dict[str, int] = Field(default={}, description="How many subscriptions wait, by reason")
+
+
+class PendingSubscription(RowResponse):
+    name: str = Field(description="The customer's")
+    has_sla: bool
+    events: list[str] = Field(description="What would be published, as JSON")
+    contacts: list[dict[str, str]] = Field(description="What support would get")
+
+
+GET_STRIPE_SYNC = Endpoint("GET", "/stripe", StripeSync)
+COMPARE_WITH_STRIPE = Endpoint("POST", "/stripe/compare", NoneType)
+FOLLOW_STRIPE = Endpoint("POST", "/stripe/follow", NoneType)
+STOP_STRIPE_SYNC = Endpoint("DELETE", "/stripe", NoneType)
+LIST_STRIPE_PENDING = Endpoint("GET", "/stripe/pending", list[PendingSubscription])
+LIST_STRIPE_PRODUCTS = Endpoint("GET", "/stripe/products", list[StripeProduct])
+PUT_STRIPE_PRODUCT = Endpoint("PUT", "/stripe/products/{product}", NoneType)

@@ -1,0 +1,18 @@
+"""The SLA service's one JSON route: the states of the targets of an instance."""
+
+from __future__ import annotations
+
+from garant.choices import State
+from garant.client.answer import Answer
+from garant.client.endpoint import Endpoint
+from garant.client.fields import TimeText
+
+
+class TargetStateResponse(Answer):
+    target: str
+    state: State
+    since: TimeText | None
+    last_decided_slot: TimeText | None
+
+
+LIST_TARGET_STATES = Endpoint("GET", "/targets", list[TargetStateResponse])

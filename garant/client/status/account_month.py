@@ -1,0 +1,179 @@
+"""One customer's figures of one month: `GET /accounts/ACCOUNT/months/2027-01` of the status service.
+
+Nothing here is about another customer, and nothing was typed by staff.
+"""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Literal
+
+from garant.choices import Severity, State
+from garant.client.answer import Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+from garant.client.status.figures import Figures
+from garant.client.status.late_facts import LateFact
+
+ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
+"""`missed`: the deadline has passed and there is no response. `no-deadline`: no subscription covers the
+ticket, or its terms promise none."""
+
+
+class Uptime(Figures):
+    """The uptime of a month or a quarter; of an open one, so far."""
+
+    period: str = Field(description="Such as 2027-01 or 2027-Q1")
+    window_ms: int
+    excluded_ms: int
+    unmeasured_ms: int
+    measured_ms: int
+    down_ms: int = Field(description="What counts under the terms")
+    uptime_percent: str | None = Field(description="Null where nothing was measured")
+    target_percent: str
+    met: bool | None = Field(description="Null while the period is open, and in a month of a judged quarter")
+    failed_requests_ms: int = Field(default=0, description="The part of down_ms that is in no outage")
+    out_of_service_ms: int = Field(default=0, description="The part of window_ms that whole_period adds")
+
+
+class Outage(Figures):
+    """An outage with all its time, also what lies in other months."""
+
+    starts_at: Time
+    ends_at: Time
+    is_ongoing: bool
+    down_ms: int
+    counted_ms: int = Field(description="What counts in this month, after the terms' minimum and step")
+    targets: list[str] = Field(description="Those that were down")
+    is_corrected: bool = Field(description="A person stated some of it, or where it begins or ends")
+
+
+class CorrectedTime(Figures):
+    """Time of the month whose state a person has corrected or imported. Those of a target do not overlap."""
+
+    target: str
+    starts_at: Time
+    ends_at: Time
+    state: State
+
+
+class Work(Figures):
+    """Work that counts towards the quota."""
+
+    ticket: str
+    entry: str
+    done_on: date
+    minutes: int
+
+
+class Quota(Figures):
+    """A subscription year's support quota, with the work up to the end of the month."""
+
+    starts_on: date
+    ends_on: date = Field(description="The first date after it")
+    quota_minutes: int
+    used_minutes: int
+    work: list[Work]
+
+
+class TerminationRight(Figures):
+    """The customer may terminate: at least `missed` of the last `of` periods were below a percentage."""
+
+    missed: int
+    of: int
+    below_percent: str | None = Field(description="Null: each period's own target")
+    periods: list[str] = Field(description="Those that were below it, the oldest first")
+
+
+class ZeroCredit(Figures):
+    """A credit of which a cap or the minimum has left nothing."""
+
+    cause: str = Field(description="uptime, outage or response")
+    name: str = Field(description="The period, the instant at which the outage began, or the ticket")
+    reason: Literal["cap", "minimum"]
+
+
+class Consequences(Figures):
+    """What the present month and the twelve before it have led to for a subscription, besides credits."""
+
+    subscription: str
+    termination: TerminationRight | None = Field(description="The latest")
+    zero_credits: list[ZeroCredit] = Field(description="The oldest first")
+
+
+class SubscriptionMonth(Figures):
+    subscription: str
+    plan: str | None
+    terms: str = Field(description="The version that applies")
+    targets: list[str]
+    states: dict[str, State] = Field(default={}, description="Those of its targets now; in this month only")
+    revision: int = Field(description="That of the closed month; 0 while it is open, or if it never closes")
+    closes_at: Time | None = Field(description="Null where it is closed, or never closes")
+    uptime: Uptime | None = Field(description="Null without a target or an uptime promise")
+    quarter: Uptime | None = Field(description="Where the promise is about quarters: up to the month's end")
+    outages: list[Outage]
+    corrections: list[CorrectedTime]
+    quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
+    termination: TerminationRight | None = Field(default=None, description="In the month with the verdict")
+    zero_credits: list[ZeroCredit] = Field(default=[])
+
+
+class Resolution(Figures):
+    """By when a ticket had to be closed, and whether it was. `missed`: it is overdue and still open."""
+
+    due_at: Time
+    resolved_at: Time | None
+    outcome: ResponseOutcome
+
+
+class SeverityChange(Figures):
+    at: Time
+    before: Severity
+    severity: Severity
+    deadlines: dict[str, Time | None] = Field(
+        description="The new `response` and `resolution` deadline, where it moved one; null: lifted"
+    )
+
+
+class TicketChanges(Figures):
+    """How a ticket's severity and deadlines came to be what they are."""
+
+    first_deadlines: dict[str, Time] = Field(
+        description="The first `response` and `resolution` deadline, where it has another one now, or none"
+    )
+    severities: list[SeverityChange] = Field(description="In the order in which they were recorded")
+
+
+class FirstResponse(Figures):
+    """The first response to a ticket that was received in the month."""
+
+    ticket: str
+    subscription: str | None
+    severity: Severity
+    received_at: Time
+    due_at: Time | None
+    responded_at: Time | None
+    outcome: ResponseOutcome
+    resolution: Resolution | None = Field(default=None, description="Null without such a deadline")
+    changes: TicketChanges | None = Field(default=None, description="Null where there were none")
+
+
+class AccountMonth(Figures):
+    account: str
+    month: str
+    zone: str
+    as_of: Time
+    months: list[str] = Field(description="All in which a subscription was in service, up to the present one")
+    subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
+    responses: list[FirstResponse]
+    signed_list: str | None = Field(
+        default=None, description="The month's outages and credits as a signed file, if asked for"
+    )
+    late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
+
+
+GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)
+GET_PORTAL_MONTH = Endpoint("GET", "/portal/accounts/{account}/months/{month}", AccountMonth)
+GET_TICKET_CHANGES = Endpoint("GET", "/accounts/{account}/ticket-changes", dict[str, TicketChanges])
+GET_PORTAL_CHANGES = Endpoint("GET", "/portal/accounts/{account}/ticket-changes", dict[str, TicketChanges])
+LIST_CONSEQUENCES = Endpoint("GET", "/accounts/{account}/consequences", list[Consequences])

@@ -1,0 +1,38 @@
+"""The alerts that staff were sent, and whom they reached."""
+
+from __future__ import annotations
+
+from types import NoneType
+from typing import Literal
+
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import TimeText
+from garant.client.support.staff_alerts import TaggedSubject
+
+EmailState = Literal["waiting", "queued", "no recipient", "off", "refused", "given up"]
+
+
+class AlertCall(Answer):
+    hook: str
+    state: str = Field(description="waiting, delivered or given up")
+    reason: str
+
+
+class SentAlert(Answer):
+    alert: str
+    at: TimeText
+    title: str = Field(description="In English")
+    lines: list[str]
+    about: TaggedSubject
+    email: EmailState = Field(description="queued: support's outbox has its emails")
+    reason: str = Field(description="Why there are none")
+    webhooks: list[AlertCall]
+
+
+LISTED_ON_REQUEST = ("iban.changed", "ticket.quarantined", "budget.may_terminate")
+"""The types of alerts that older programs would refuse."""
+LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
+GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)
+SEND_TEST_ALERT = Endpoint("POST", "/alerts/test", SentAlert)
+RAISE_ALERT = Endpoint("POST", "/alerts", NoneType)

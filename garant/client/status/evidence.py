@@ -1,0 +1,55 @@
+"""A customer's signed evidence file, and the keys that sign it."""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TypeVar
+
+from garant.client import RequestRefused, ServiceClient
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+from garant.errors import OperatorError
+
+
+class SignedEvidence(Answer):
+    content: str = Field(description="The file. Save it as UTF-8, with its line endings unchanged")
+    through: Time = Field(description="When its last entry was recorded")
+    status_page: str = Field(description="The address of the page with the keys; empty if not configured")
+
+
+class StaffEvidence(SignedEvidence):
+    credits: list[str] = Field(description="The last event of each credit, as JSON")
+    targets: dict[str, str] = Field(description="What the file calls each target, by the target's id")
+
+
+class SigningKey(Answer):
+    key: str = Field(description="The SHA-256 of the public key in DER format")
+    pem: str
+    used_from: Time | None = Field(description="null for a key that was lost and published again")
+    retired_at: Time | None = Field(description="null for the current key")
+
+
+GET_EVIDENCE = Endpoint[StaffEvidence | None]("GET", "/accounts/{account}/evidence", StaffEvidence)
+GET_OWN_EVIDENCE = Endpoint[SignedEvidence | None]("GET", f"/portal{GET_EVIDENCE.path}", SignedEvidence)
+LIST_KEYS = Endpoint("GET", "/signing-keys", list[SigningKey])
+REPLACE_KEY = Endpoint("POST", "/signing-keys/replace", list[SigningKey])
+RESTORE_KEYS = Endpoint("POST", "/signing-keys/restore", list[SigningKey])
+
+T = TypeVar("T", bound=SignedEvidence)
+
+
+def wait_for_evidence(status: ServiceClient, endpoint: Endpoint[T | None], account: str) -> T:
+    """Asks until the file is ready. Raises RequestRefused or TokenMissing if the service cannot provide it,
+    and a plain OperatorError if the account has no evidence, whoever builds it."""
+    began, waited_s = monotonic(), 0.0
+    try:
+        while (answer := status.call(endpoint, account, waited_s=waited_s)) is None:
+            waited_s = monotonic() - began + 1  # a second for the request to arrive
+    except RequestRefused as error:
+        if error.status == 409:
+            raise OperatorError(str(error)) from None
+        if error.status == 404:
+            raise RequestRefused("It has no route for evidence yet: upgrade it.", status.name, 404) from None
+        raise
+    return answer

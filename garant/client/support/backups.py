@@ -1,0 +1,27 @@
+"""When the installation was last backed up, and what staff must review after a restore."""
+
+from __future__ import annotations
+
+from types import NoneType
+
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+
+
+class RestoreReview(Answer):
+    since: Time | None = Field(description="The time of the dump, or else of the last change in it")
+    is_portal_paused: bool = Field(description="Whether customers get no sign-in links; staff get none")
+    tickets: list[str] = Field(description="Tickets with events that only Kafka has")
+    signed_in: list[str] = Field(description="Contacts who have signed in since the restore")
+
+
+class BackupState(Answer):
+    backed_up_at: Time | None = Field(description="When `garant backup` last succeeded; null: never")
+    review: RestoreReview | None = Field(description="null unless a restore awaits confirmation")
+
+
+GET_BACKUPS = Endpoint("GET", "/backups", BackupState)
+CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
+REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
+"""Records that a backup has just succeeded. It takes no body."""

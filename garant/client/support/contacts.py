@@ -1,0 +1,104 @@
+"""Customers' accounts, their contacts and their support quotas."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import date
+from types import NoneType
+from typing import Literal
+
+from garant.choices import Language
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+
+
+@dataclass(frozen=True)
+class Contact:
+    """A person of a customer.
+
+    `addresses` are in lower case; we write to the first one. `notifications`: whether warnings and notices
+    go to this person. `subscription`: the one this person writes about, where the account has several.
+    """
+
+    contact: str
+    account: str
+    addresses: tuple[str, ...]
+    name: str
+    language: Language
+    notifications: bool = True
+    subscription: str | None = None
+
+
+@dataclass(frozen=True)
+class Recipient:
+    """Somebody to write to. `contact` is None for our own staff, and for people who are not contacts."""
+
+    address: str
+    name: str
+    language: Language
+    contact: str | None = None
+
+
+class Account(Answer):
+    """A customer."""
+
+    account: str
+    contacts: list[str] = Field(description="The names of its people, or their addresses")
+    subscriptions: list[str] = Field(description="Those that have not ended")
+    open_tickets: int
+
+
+class RemainingQuota(Answer):
+    """What is left of a subscription's year; `left_minutes` is negative where more was worked than is
+    included."""
+
+    account: str
+    subscription: str
+    year_starts_on: date
+    year_ends_on: date = Field(description="Exclusive")
+    quota_minutes: int
+    used_minutes: int
+    left_minutes: int
+    warned_percent: int | None
+
+
+class ErasedContact(Answer):
+    """How much was erased now, and what staff still have to look at."""
+
+    contact: str
+    addresses: int
+    messages: int
+    tickets: int
+    emails: int
+    mentioned: list[int] = Field(
+        description="Emails that are left: they name this person, or somebody unknown wrote them in a ticket "
+        "of this person"
+    )
+    left_on_disk: bool = Field(description="Old pages could not be overwritten now: ask again")
+
+
+class ContactOutcome(Answer):
+    outcome: Literal["new", "renamed", "unchanged", "taken", "removed"] = Field(
+        description="taken: the address is in another account. removed: staff removed this contact from the "
+        "account. Neither is added"
+    )
+    account: str = Field(description="The account that has the address")
+    name: str = Field(description="The name that the contact had")
+    notifications: list[str] = Field(description="The kinds of those that wait, and that a new contact gets")
+
+
+class ImportedContacts(Answer):
+    contacts: list[ContactOutcome] = Field(description="In the order of the request")
+    others: dict[str, int] = Field(description="By account, how many contacts it has that were not sent")
+
+
+LIST_ACCOUNT_IDS = Endpoint("GET", "/account-ids", list[str])
+LIST_ACCOUNTS = Endpoint("GET", "/accounts", list[Account])
+LIST_QUOTAS = Endpoint("GET", "/accounts/{account}/quotas", list[RemainingQuota])
+LIST_CONTACTS = Endpoint("GET", "/contacts", list[Contact])
+GET_CONTACT = Endpoint("GET", "/contacts/{contact}", Contact)
+PUT_CONTACT = Endpoint("PUT", "/contacts/{contact}", Contact)
+REMOVE_CONTACT = Endpoint("POST", "/contacts/{contact}/remove", NoneType)
+ERASE_CONTACT = Endpoint("DELETE", "/contacts/{contact}", ErasedContact)
+ERASE_SENDER = Endpoint("DELETE", "/senders/{address}", ErasedContact)
+IMPORT_CONTACTS = Endpoint("POST", "/contact-imports", ImportedContacts)

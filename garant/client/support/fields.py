@@ -1,0 +1,36 @@
+"""The kinds of fields that several routes of support's API have."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from garant.client.answer import AfterValidator, BeforeValidator, StringConstraints, WithJsonSchema
+from garant.time import parse_instant
+
+StaffId = Annotated[str, StringConstraints(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f\x7f]+$")]
+"""A member of our own staff, as the identity provider and the header `Garant-Author` name them."""
+
+
+def _parse_time(value: Any) -> int:
+    if not isinstance(value, str):
+        raise ValueError("an instant is text, such as 2026-11-01T08:00:00.000Z (UTC)")
+    return parse_instant(value)
+
+
+def check_one_line(value: str) -> str:
+    """The text. Raises ValueError if it has several lines or control characters."""
+    if not value.isprintable():
+        raise ValueError("write it in one line, without control characters")
+    return value
+
+
+RequestTime = Annotated[
+    int,
+    BeforeValidator(_parse_time),
+    WithJsonSchema({"type": "string", "format": "date-time", "examples": ["2026-11-01T08:00:00.000Z"]}),
+]
+"""An instant that a caller sends as text; here it is in ms."""
+Line = Annotated[
+    str, StringConstraints(strip_whitespace=True, max_length=300), AfterValidator(check_one_line)
+]
+EmailAddress = Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+@[!-~]+$")]

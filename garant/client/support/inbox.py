@@ -1,0 +1,114 @@
+"""The emails that support receives, including those that were quarantined or skipped."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Literal
+
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import Time
+
+MessageState = Literal[
+    "opened",
+    "joined",
+    "staff",
+    "repeat",
+    "automatic",
+    "bounce",
+    "sent-by-us",
+    "quarantined",
+    "released",
+    "discarded",
+]
+"""What became of an email; `Message.state` in `message_queries.py` describes each."""
+SkipReason = Literal["answered", "read", "old"]
+
+
+class Attachment(Answer):
+    """A file in an email. `number` counts from 1."""
+
+    number: int
+    name: str = Field(description="As the sender wrote it; may be empty")
+    kind: str = Field(description="The media type that the sender claims, such as image/png")
+    size: int = Field(description="In bytes, approximately")
+
+
+class Message(Answer):
+    """An email that came in, and what became of it; what was erased is null."""
+
+    message: int
+    received_at: Time
+    state: str = Field(
+        description="opened (a ticket), joined (a ticket), staff (an answer or note by staff), automatic "
+        "(an automatic reply or report), bounce, sent-by-us (a copy of our own email), repeat, quarantined, "
+        "released, discarded"
+    )
+    reason: str
+    automatic: str | None = Field(
+        description="What kind of automatic email it is: auto-reply, auto-generated, bounce, report, list or "
+        "bulk; null: probably written by a person"
+    )
+    ticket: str | None
+    contact: str | None
+    message_id: str | None
+    sender: str | None
+    sender_name: str | None
+    subject: str | None
+    size: int
+    attachment_count: int
+    decided_at: Time | None = Field(description="When staff released or discarded it")
+    decided_by: str | None = Field(description="The staff id of whoever did")
+    is_note: bool = Field(default=False, description="Whether it is internal: the customer has not got it")
+
+
+class MessageWithText(Message):
+    """The same with its text."""
+
+    text: str | None
+
+
+class MessageWithFiles(MessageWithText):
+    """The same with the files that came with it; none where it was erased."""
+
+    attachments: list[Attachment]
+    forwarded_sender: str | None = Field(
+        default=None, description="Whose email one of our staff forwarded, as its text says; not verified"
+    )
+
+
+class QuarantinedAccount(Answer):
+    account: str
+    at: Time = Field(description="When the latest email with the address of one of its contacts arrived")
+
+
+class DiscardedEmails(Answer):
+    discarded: int
+
+
+class ErasedMessage(Answer):
+    message: int
+    left_on_disk: bool
+
+
+class SkippedEmails(Answer):
+    reason: SkipReason = Field(description="`old`: unread, but old")
+    emails: int
+    oldest: date
+    newest: date
+
+
+class ImportedEmails(Answer):
+    emails: int
+
+
+LIST_MESSAGES = Endpoint("GET", "/messages", list[Message])
+GET_MESSAGE = Endpoint("GET", "/messages/{message}", MessageWithFiles)
+ERASE_MESSAGE = Endpoint("DELETE", "/messages/{message}", ErasedMessage)
+LIST_QUARANTINE = Endpoint("GET", "/quarantine", list[MessageWithText])
+LIST_QUARANTINED_ACCOUNTS = Endpoint("GET", "/quarantine/accounts", list[QuarantinedAccount])
+RELEASE_EMAIL = Endpoint("POST", "/quarantine/{message}/release", MessageWithText)
+DISCARD_EMAIL = Endpoint("POST", "/quarantine/{message}/discard", MessageWithText)
+DISCARD_SENDER = Endpoint("POST", "/quarantine/discard", DiscardedEmails)
+COUNT_SKIPPED_EMAILS = Endpoint("GET", "/skipped-emails", list[SkippedEmails])
+IMPORT_EMAILS = Endpoint("POST", "/skipped-emails/import", ImportedEmails)

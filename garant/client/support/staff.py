@@ -1,0 +1,65 @@
+"""Our own staff, their sign-in, and their reply templates."""
+
+from __future__ import annotations
+
+from types import NoneType
+from typing import Annotated
+
+from garant.choices import Language
+from garant.client.answer import Answer, ConfigDict, StringConstraints
+from garant.client.endpoint import Endpoint
+from garant.client.support.fields import Line
+
+
+class StaffMember(Answer):
+    """A member of staff."""
+
+    person: str
+    name: str
+    email: str | None = None
+    roles: list[str] | None = None
+    """None where they are unknown; empty for somebody who was removed."""
+    invited: bool = False
+    """Whether the person may sign in by a link."""
+
+
+class StaffLink(Answer):
+    url: str
+
+
+class StaffSession(Answer):
+    secret: str
+    member: StaffMember
+
+
+class TemplateText(Answer):
+    """The template in one language. In `text`, {name} stands for the name of the person who asked, and
+    {ticket} for the ticket's id."""
+
+    model_config = ConfigDict(extra="forbid")
+
+    title: Annotated[Line, StringConstraints(min_length=1, max_length=100)]
+    text: Annotated[str, StringConstraints(min_length=1, max_length=20_000, pattern=r"^[^\x00]*$")]
+
+
+class ReplyTemplate(Answer):
+    """A text to begin an answer with."""
+
+    template: str
+    texts: dict[Language, TemplateText]
+
+
+LIST_STAFF = Endpoint("GET", "/staff", list[StaffMember])
+PUT_STAFF_MEMBER = Endpoint("PUT", "/staff/{person}", StaffMember)
+ERASE_STAFF_MEMBER = Endpoint("DELETE", "/staff/{person}", NoneType)
+INVITE_STAFF_MEMBER = Endpoint("POST", "/staff", StaffMember)
+SET_STAFF_ROLES = Endpoint("POST", "/staff/{person}/roles", NoneType)
+REMOVE_STAFF_MEMBER = Endpoint("POST", "/staff/{person}/remove", NoneType)
+MAKE_STAFF_LINK = Endpoint("POST", "/staff/{person}/link", StaffLink)
+REQUEST_STAFF_LINK = Endpoint("POST", "/staff/sign-in-links", NoneType)
+START_STAFF_SESSION = Endpoint("POST", "/staff/sessions", StaffSession)
+CHECK_STAFF_SESSION = Endpoint("POST", "/staff/sessions/check", StaffMember)
+END_STAFF_SESSION = Endpoint("POST", "/staff/sessions/end", NoneType)
+LIST_REPLY_TEMPLATES = Endpoint("GET", "/reply-templates", list[ReplyTemplate])
+PUT_REPLY_TEMPLATE = Endpoint("PUT", "/reply-templates/{template}", ReplyTemplate)
+DELETE_REPLY_TEMPLATE = Endpoint("DELETE", "/reply-templates/{template}", NoneType)

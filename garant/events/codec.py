@@ -1,0 +1,299 @@
+"""Encodes events as bytes and decodes them: the same event always gives the same JSON."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Any, TypeVar
+
+import msgspec
+
+from garant.events import (
+    BillingEvent,
+    Credit,
+    DecodedEntry,
+    EmittedEvent,
+    Event,
+    JournalEntry,
+    ProbeEvent,
+    ReplayLine,
+    Source,
+    TargetConfigured,
+    TargetsObserved,
+    TermsPublished,
+)
+from garant.events.target_lists import cut_targets, paste_targets
+from garant.money import Amount, format_amount, parse_amount
+from garant.time import Instant, format_instant, parse_instant
+from garant.unicode14 import escape_unprintable, is_printable
+
+T = TypeVar("T")
+
+MAX_NESTING = 100
+"""Levels of arrays and objects in a record. Decoders give up at some depth, but which one depends on who
+calls them, and what is in the journal has to be readable everywhere."""
+_SHORT = 1_000
+"""A record of fewer bytes is never nested too deep for a decoder, and need not be checked."""
+_MAX_REASON = 300
+_MAX_TYPE = 100
+
+_DECODE_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+_BRACKETS = re.compile(rb"[][{}]")
+_STRINGS = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"', re.DOTALL)
+_ESCAPED_NUL = b"\\u0000"
+_BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
+"""Few records have any of these, and a single byte is found many times faster than several."""
+_NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
+_ASTRAL = re.compile(rb"[\xf0-\xf4][\x80-\xbf]{3}|\\u[dD][89abAB]\w\w\\u[dD]\w{3}")
+"""A character beyond U+FFFF in JSON, as UTF-8 or escaped."""
+_QUOTING = "Invalid enum value "
+"""How the one error begins in which a JSON decoder quotes a text with `repr`."""
+
+
+class Undecodable(ValueError):
+    """Bytes that are no valid record; the message says what is wrong with them."""
+
+    def __init__(self, reason: str) -> None:
+        """Shortens a long `reason`, which may quote the whole record: it has to fit into another one."""
+        half = _MAX_REASON // 2
+        super().__init__(reason if len(reason) <= _MAX_REASON else f"{reason[:half]} [...] {reason[-half:]}")
+
+
+class _Line(msgspec.Struct, kw_only=True, gc=False):
+    """Is decoded like a `ReplayLine` and encoded like a `JournalEntry`, with the instant left as it is."""
+
+    recorded_at: str
+    source: Source | None = None
+    event: msgspec.Raw
+    stated: Any = msgspec.UNSET
+
+
+def _encode_value(value: object) -> str:
+    if type(value) is Instant:
+        return format_instant(value)
+    if isinstance(value, Amount):
+        return format_amount(value)
+    raise NotImplementedError(f"{type(value).__name__} cannot be part of an event")
+
+
+def _decode_value(kind: type, value: Any) -> Any:
+    if type(value) is not str:
+        raise ValueError(f"Expected `str`, got `{type(value).__name__}`")
+    if kind is Instant:
+        return parse_instant(value)
+    if kind is Amount:
+        return parse_amount(value)
+    raise NotImplementedError(f"{kind.__name__} cannot be part of an event")
+
+
+_encoder = msgspec.json.Encoder(enc_hook=_encode_value)
+_event = msgspec.json.Decoder(Event, dec_hook=_decode_value)
+_probe_event = msgspec.json.Decoder(ProbeEvent, dec_hook=_decode_value)
+_target = msgspec.json.Decoder(TargetConfigured, dec_hook=_decode_value)
+_emitted_event = msgspec.json.Decoder(EmittedEvent, dec_hook=_decode_value)
+_credit = msgspec.json.Decoder(Credit, dec_hook=_decode_value)
+_billing_event = msgspec.json.Decoder(BillingEvent, dec_hook=_decode_value)
+_entry_with_event = msgspec.json.Decoder(DecodedEntry, dec_hook=_decode_value)
+_entry = msgspec.json.Decoder(JournalEntry, dec_hook=_decode_value)
+_line = msgspec.json.Decoder(ReplayLine, dec_hook=_decode_value)
+_plain_line = msgspec.json.Decoder(_Line)
+_any = msgspec.json.Decoder()
+
+
+def encode(record: Any) -> bytes:
+    """Encodes an event or a journal entry: compact JSON, `type` first, then its fields in order."""
+    return _encoder.encode(record)
+
+
+def encode_entry(recorded_at: int, event: bytes | msgspec.Raw, source: Source | None = None) -> bytes:
+    """Encodes the journal entry that records an encoded event at `recorded_at` (ms)."""
+    return encode(JournalEntry(Instant(recorded_at), source, msgspec.Raw(compact(event))))
+
+
+def decode_event(data: bytes | msgspec.Raw) -> Event:
+    """Decodes any event that can be published. Raises Undecodable.
+
+    That is the case for invalid JSON, an unknown type, and a field that is missing, wrong or out of bounds.
+    """
+    return _decode_record(_event, data)  # type: ignore[no-any-return]
+
+
+def decode_probe_event(data: bytes | msgspec.Raw) -> ProbeEvent:
+    """Decodes one of the two events of probe.results, faster than `decode_event`. Raises Undecodable."""
+    return _decode_record(_probe_event, data)  # type: ignore[no-any-return]
+
+
+def decode_target(data: bytes) -> TargetConfigured:
+    """Decodes an event of probe.targets. Raises Undecodable."""
+    return _decode_record(_target, data)  # type: ignore[no-any-return]
+
+
+def decode_emitted_event(data: bytes) -> EmittedEvent:
+    """Decodes an event that the SLA service emitted. Raises Undecodable."""
+    return _decode_record(_emitted_event, data)  # type: ignore[no-any-return]
+
+
+def decode_credit(data: bytes) -> Credit:
+    """Decodes an event of sla.credits. Raises Undecodable."""
+    return _decode_record(_credit, data)  # type: ignore[no-any-return]
+
+
+def decode_billing_event(data: bytes) -> BillingEvent:
+    """Decodes an event of billing.credits. Raises Undecodable."""
+    return _decode_record(_billing_event, data)  # type: ignore[no-any-return]
+
+
+def decode_entry(data: bytes) -> JournalEntry:
+    """Decodes a journal entry, but not its event. Raises Undecodable."""
+    return _decode(_entry, data)  # type: ignore[no-any-return]
+
+
+def decode_entry_with_event(data: bytes) -> DecodedEntry | None:
+    """Decodes a journal entry and its event in one pass. Returns None if either is invalid.
+
+    `decode_entry` and `decode_event` then say what is wrong.
+    """
+    if _BACKSLASH in data and _ESCAPED_NUL in data:
+        return None
+    try:
+        if len(data) >= _SHORT and (cut := cut_targets(data)):
+            entry = _entry_with_event.decode(cut[0])
+            if type(entry.event) is TargetsObserved:
+                event = TargetsObserved(cut[1].targets, entry.event.through)
+                return DecodedEntry(entry.recorded_at, entry.source, event)
+        entry = _entry_with_event.decode(data)
+        if isinstance(entry.event, TermsPublished):
+            _refuse_new_digits(_entry_with_event, data)
+        return entry
+    except (Undecodable, *_DECODE_ERRORS):
+        return None
+
+
+def decode_line(data: bytes) -> ReplayLine:
+    """Decodes a line of a replay file. Raises Undecodable."""
+    if _is_too_deep(data):
+        raise Undecodable(f"nested deeper than {MAX_NESTING} levels")
+    return _decode(_line, data)  # type: ignore[no-any-return]
+
+
+def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
+    """Returns the journal entry for a line of a replay file, encoded and decoded.
+
+    It is a shortcut for `decode_line`, `encode_entry` and `decode_entry_with_event`. Where it returns None,
+    the line is invalid or unusual, and only they can tell which.
+    """
+    cut = None
+    if len(data) >= _SHORT:
+        if cut := cut_targets(data):
+            data = cut[0]
+        elif _is_too_deep(data):
+            return None
+    if _BACKSLASH in data or data.count(b"recorded_at") != 1:
+        return None  # of a key that is repeated, perhaps with escapes, only the last value would be checked
+    try:
+        line = _plain_line.decode(data)
+        recorded_at, event = parse_instant(line.recorded_at), _event.decode(line.event)
+        if isinstance(event, TermsPublished):
+            _refuse_new_digits(_event, bytes(line.event))
+    except (ValueError, *_DECODE_ERRORS):
+        return None
+    if line.stated is not msgspec.UNSET or not line.recorded_at[20:23].isdigit():
+        return None  # the entry has no such field, and has the instant with three decimals
+    entry = _encoder.encode(line)
+    if _SPACE in entry or _TAB in entry or _RETURN in entry or _NEWLINE in entry:
+        entry = compact(entry)
+    if cut:
+        if type(event) is not TargetsObserved:
+            return None
+        entry, event = paste_targets(entry, cut[1]), TargetsObserved(cut[1].targets, event.through)
+    return entry, DecodedEntry(recorded_at, line.source, event)
+
+
+def type_of(data: bytes | msgspec.Raw) -> str | None:
+    """Returns the `type` that a record names, "" if it names none; None if it is not a JSON object.
+
+    Any object can be recorded in the journal, even if it is rejected there.
+    """
+    try:
+        record = _any.decode(data)
+    except _DECODE_ERRORS:
+        return None
+    if not isinstance(record, dict) or _is_too_deep(bytes(data)):
+        return None
+    name = record.get("type")
+    return name if isinstance(name, str) and len(name) <= _MAX_TYPE else ""
+
+
+def compact(data: bytes | msgspec.Raw) -> bytes:
+    """Removes the white space between the parts of a JSON document."""
+    return msgspec.json.format(bytes(data), indent=-1)
+
+
+def encode_state(state: Any) -> bytes:
+    """Encodes the state of a projection as msgpack.
+
+    Instants and amounts become plain integers. A class of its own is saved as its `saved_form`, from which it
+    can be made again.
+    """
+    return _state_encoder.encode(state)
+
+
+def state_decoder(kind: type[T]) -> msgspec.msgpack.Decoder[T]:
+    """Returns a decoder for what `encode_state` made of a `kind`. It raises msgspec.DecodeError."""
+    return msgspec.msgpack.Decoder(kind, dec_hook=lambda wanted, value: wanted(value))
+
+
+def _saved_form(value: Any) -> Any:
+    return int(value) if isinstance(value, int) else value.saved_form
+
+
+_state_encoder = msgspec.msgpack.Encoder(enc_hook=_saved_form)
+
+
+def _decode_record(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw) -> Any:
+    data = bytes(data)
+    if _BACKSLASH in data and _ESCAPED_NUL in data and _NUL.search(data):
+        raise Undecodable("a text contains the character U+0000, which databases cannot store; leave it out")
+    if _is_too_deep(data):
+        raise Undecodable(f"nested deeper than {MAX_NESTING} levels")
+    if not data.isascii() or _BACKSLASH in data:
+        _refuse_new_digits(decoder, data)
+    return _decode(decoder, data)
+
+
+def _refuse_new_digits(decoder: msgspec.json.Decoder[Any], data: bytes) -> None:
+    """Raises Undecodable for a decimal with a digit that is newer than Unicode 14, as Python 3.11 does.
+    `Decimal` reads the digits of every script that its Python knows, and keeps no trace of them."""
+    if (masked := _ASTRAL.sub(_mask_if_new, data)) != data:
+        try:
+            decoder.decode(masked)
+        except _DECODE_ERRORS as error:
+            if str(error).startswith("Invalid decimal string"):
+                raise Undecodable(str(error)) from None
+
+
+def _mask_if_new(found: re.Match[bytes]) -> bytes:
+    with suppress(*_DECODE_ERRORS):
+        if not is_printable(_any.decode(b'"%b"' % found[0])):
+            return "\U0010ffff".encode()
+    return found[0]
+
+
+def _is_too_deep(data: bytes) -> bool:
+    # In a list of objects, most of them begin where another has just ended, and go no deeper.
+    if len(data) < _SHORT or data.count(b"{") + data.count(b"[") - data.count(b"},{") <= MAX_NESTING:
+        return False
+    level = 0
+    for bracket in _BRACKETS.findall(_STRINGS.sub(b"", data)):
+        level += 1 if bracket in b"{[" else -1
+        if level > MAX_NESTING:
+            return True
+    return False
+
+
+def _decode(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw) -> Any:
+    try:
+        return decoder.decode(data)
+    except _DECODE_ERRORS as error:
+        reason = str(error)
+        raise Undecodable(escape_unprintable(reason) if reason.startswith(_QUOTING) else reason) from None

@@ -1,0 +1,105 @@
+"""Subscriptions that started, changed and were cancelled; published by billing."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import TYPE_CHECKING, Annotated, Any, Literal
+
+from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import force_setattr
+
+from garant.choices import V2_TERMS
+from garant.events.fields import Currency, Deployment, Id, Term, check_year
+from garant.money import Amount, format_amount
+
+MAX_TARGETS = 1_000
+"""The most that one subscription may have."""
+MAX_PRICE = 10**14
+"""In hundredths. The credits of a hundred years still fit into an `Amount` column."""
+Targets = Annotated[tuple[Id, ...], Meta(max_length=MAX_TARGETS)]
+
+MAX_PLAN = 200
+"""The most characters in the name of a plan."""
+
+if TYPE_CHECKING:
+    _Plan = str | None
+    _YearOrMonth = Term
+else:
+    # Histories may hold a `plan` of any type from when it was an unknown field. Those events must stay valid.
+    _Plan = Annotated[Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_PLAN})]
+    # Histories may hold a rejected start with another billing period. It must stay rejected.
+    _YearOrMonth = Literal["year", "month"]
+
+
+def _read_plan(plan: object) -> str | None:
+    """What cannot be the name of any plan is, like an unknown name, the base."""
+    name = str(plan) if type(plan) is int else plan
+    return name if isinstance(name, str) and 0 < len(name) <= MAX_PLAN else None
+
+
+def _check_price(price: Amount) -> None:
+    if price >= MAX_PRICE:
+        raise ValueError(f"a price is less than {format_amount(MAX_PRICE)}; correct it")
+
+
+class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+    account: Id
+    subscription: Id
+    deployment: Deployment
+    targets: Targets
+    price: Amount
+    currency: Currency
+    term: _YearOrMonth
+    starts_on: date
+    language: Annotated[str, Meta(max_length=35)]
+    plan: _Plan = None
+    """None: the base of the terms."""
+
+    def __post_init__(self) -> None:
+        check_year(self.starts_on)
+        _check_price(self.price)
+        force_setattr(self, "plan", _read_plan(self.plan))
+
+
+class SubscriptionStartedV2(SubscriptionStarted, frozen=True, tag=True, tag_field="type"):
+    """The start of a subscription that may also be billed by the quarter or half-year."""
+
+    term: Term
+
+
+def start_event_type(term: Term) -> type[SubscriptionStarted]:
+    """The event that starts a subscription with this billing period: the new one only where it is needed."""
+    return SubscriptionStartedV2 if term in V2_TERMS else SubscriptionStarted
+
+
+class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
+    account: Id
+    subscription: Id
+    effective_on: date
+    price: Amount | UnsetType | None = UNSET
+    deployment: Deployment | UnsetType | None = UNSET
+    targets: Targets | UnsetType | None = UNSET
+    plan: _Plan | UnsetType = UNSET
+    """Unlike the other fields, None is a change: back to the base of the terms."""
+
+    def __post_init__(self) -> None:
+        check_year(self.effective_on)
+        if isinstance(self.price, Amount):
+            _check_price(self.price)
+        if self.plan is not UNSET:
+            force_setattr(self, "plan", _read_plan(self.plan))
+
+
+class SubscriptionCancelled(Struct, frozen=True, tag=True, tag_field="type"):
+    """The service window ends at `ends_on` 00:00 local, exclusive; null withdraws the cancellation."""
+
+    account: Id
+    subscription: Id
+    ends_on: date | None
+
+    def __post_init__(self) -> None:
+        if self.ends_on is not None:
+            check_year(self.ends_on)
+
+
+SubscriptionEvent = SubscriptionStarted | SubscriptionStartedV2 | SubscriptionChanged | SubscriptionCancelled

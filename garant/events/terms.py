@@ -1,0 +1,97 @@
+"""New terms of service; published by operators."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import TYPE_CHECKING, Annotated, Any
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import force_setattr
+
+from garant.events.fields import Id, check_year
+from garant.events.terms_forms import LATEST_FORM, first_form, in_form, read_terms, to_model
+from garant.events.terms_v1 import TermsV1
+from garant.terms import BUILT_IN, Terms
+
+if TYPE_CHECKING:
+    _DecodedAsV1 = Terms
+    _DecodedAsV2 = Terms
+    _DecodedByForm = Terms
+    _TrueUnlessFalse = bool
+else:
+    _DecodedAsV1 = TermsV1
+    _DecodedAsV2 = in_form(Terms, 2)
+    _DecodedByForm = Annotated[Any, Meta(extra_json_schema={"$ref": "#/components/schemas/Terms"})]
+    # Earlier releases ignore the field, so no value of it may get the event rejected.
+    _TrueUnlessFalse = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
+
+
+class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+    """Terms with every section, for one plan, in Europe/Zurich."""
+
+    version: Id
+    effective_on: date
+    major: bool
+    terms: _DecodedAsV1
+    built_in_applied: _TrueUnlessFalse = True
+    """Whether the built-in terms were the vendor's before these. Only the first accepted terms decide it."""
+
+    def __post_init__(self) -> None:
+        check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
+        force_setattr(self, "built_in_applied", self.built_in_applied is not False)
+        if isinstance(terms := self.terms, TermsV1):
+            force_setattr(self, "terms", msgspec.convert(msgspec.to_builtins(terms), Terms))
+        elif type(self) is TermsPublished and _as_v1(terms) not in (None, msgspec.to_builtins(terms)):
+            raise ValueError("TermsPublished would drop a part of these terms; use TermsPublishedV2")
+
+
+class TermsPublishedV2(TermsPublished, frozen=True, tag=True, tag_field="type"):
+    """Terms that use another time zone, plans, or any other field that `TermsPublished` does not have. An
+    unknown field makes them invalid."""
+
+    terms: _DecodedAsV2
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if type(self) is TermsPublishedV2 and isinstance(self.terms, Terms) and first_form(self.terms) > 2:
+            raise ValueError("TermsPublishedV2 cannot hold these terms; use TermsPublishedV3")
+        force_setattr(self, "terms", to_model(self.terms))
+
+
+class TermsPublishedV3(TermsPublishedV2, frozen=True, tag=True, tag_field="type"):
+    """Terms with caps, late credits, or any other field that `TermsPublishedV2` does not have. `form` says
+    which fields they may use, so that later ones need no other event."""
+
+    terms: _DecodedByForm
+    form: Annotated[int, Meta(ge=3)] = 3
+
+    def __post_init__(self) -> None:
+        if self.form > LATEST_FORM:
+            raise ValueError(f"terms of form {self.form} need a later release of Garant")
+        if type(self.terms) is not Terms:
+            force_setattr(self, "terms", read_terms(self.terms, self.form))
+        super().__post_init__()
+
+
+AnyTermsPublished = TermsPublished | TermsPublishedV2 | TermsPublishedV3
+
+
+def terms_event(
+    version: str, effective_on: date, major: bool, terms: Terms, built_in_applied: bool = True
+) -> TermsPublished:
+    """The event that publishes `terms`, of the earliest type that can hold them."""
+    if (form := first_form(terms)) > 2:
+        return TermsPublishedV3(version, effective_on, major, terms, built_in_applied, form)
+    fits = terms.zone == BUILT_IN.zone and _as_v1(terms) == msgspec.to_builtins(terms)
+    return (TermsPublished if fits else TermsPublishedV2)(
+        version, effective_on, major, terms, built_in_applied
+    )
+
+
+def _as_v1(terms: Terms) -> object:
+    """What a reader of `TermsPublished` keeps of `terms`; None where it refuses them."""
+    try:
+        return msgspec.to_builtins(msgspec.convert(msgspec.to_builtins(terms), TermsV1))
+    except msgspec.ValidationError:
+        return None

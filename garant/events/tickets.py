@@ -1,0 +1,90 @@
+"""Support tickets and the work on them; published by support."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+from garant.events.fields import Id, Severity, Text, TicketKind
+from garant.time import Instant
+
+MAX_MINUTES = 100_000
+"""The most that one entry of work may have: ten weeks."""
+Minutes = Annotated[int, Meta(le=MAX_MINUTES)]
+
+
+class TicketOpened(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    subscription: Text | None
+    ticket: Id
+    severity: Severity
+    kind: TicketKind
+    received_at: Instant
+
+
+class SeverityChanged(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    severity: Severity
+    at: Instant
+
+
+class TicketClassified(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    kind: TicketKind
+    at: Instant
+
+
+class FirstResponseSent(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    at: Instant
+
+
+class WorkLogged(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    entry: Id
+    minutes: Minutes
+    at: Instant
+
+
+class WorkCorrected(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    entry: Id
+    minutes: Minutes
+    at: Instant
+
+
+class TicketClosed(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    at: Instant
+
+
+class TicketReopened(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    at: Instant
+
+
+class TicketWithdrawn(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    account: Id
+    ticket: Id
+    at: Instant
+
+
+TicketEvent = (
+    TicketOpened
+    | SeverityChanged
+    | TicketClassified
+    | FirstResponseSent
+    | WorkLogged
+    | WorkCorrected
+    | TicketClosed
+    | TicketReopened
+    | TicketWithdrawn
+)

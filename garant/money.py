@@ -1,0 +1,70 @@
+"""Amounts of money: whole hundredths of a currency's unit. Calculations use exact fractions and round once,
+at the end."""
+
+from __future__ import annotations
+
+import re
+from fractions import Fraction
+from math import gcd
+
+from garant.unicode14 import quote
+
+_AMOUNT = re.compile(r"(-?)(\d{1,16})(?:\.(\d{1,2}))?\Z", re.ASCII)
+_DECIMALS = tuple(f"{number:02d}" for number in range(100))
+_WITHOUT_MINOR_UNIT = frozenset(
+    "AFN ALL BIF CLP COP DJF GNF HUF IDR IQD IRR ISK JPY KMF KPW KRW "  # noqa: SIM905
+    "LAK LBP MGA MMK PYG RWF SOS SYP UGX VND VUV XAF XOF XPF YER".split()
+)
+"""As in Unicode's CLDR. It is not read from Babel, so that no library update changes what customers pay."""
+_SMALL_UNITS = {
+    10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
+    100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
+    1_000: "ARS COP KRW NGN",
+    10_000: "IDR VND",
+}
+UNITS_PER_EURO = {one: units for units, codes in _SMALL_UNITS.items() for one in codes.split()}
+"""Currencies of which a euro buys at least so many units. These are orders of magnitude, not rates."""
+
+
+class Amount(int):
+    """An amount in hundredths of the currency's unit; in JSON a string with two decimals, "33.27"."""
+
+    __slots__ = ()
+
+
+def parse_amount(text: str) -> Amount:
+    """Parses "33.27". Raises ValueError where `text` is not a number, or has more than two decimals."""
+    found = _AMOUNT.match(text)
+    if found is None:
+        raise ValueError(f'{quote(text)} is not an amount of money; write it with two decimals, like "33.27"')
+    sign, whole, hundredths = found.groups()
+    value = int(whole) * 100 + int((hundredths or "0").ljust(2, "0"))
+    return Amount(-value if sign else value)
+
+
+def format_amount(hundredths: int) -> str:
+    """Writes an amount with two decimals: "33.27", "-0.05"."""
+    if hundredths < 0:
+        return f"-{format_amount(-hundredths)}"
+    return f"{hundredths // 100}.{_DECIMALS[hundredths % 100]}"
+
+
+def format_exact(hundredths: Fraction) -> str:
+    """Writes an amount that is not rounded, in whole units and lowest terms: "240/73", "12"."""
+    numerator, denominator = hundredths.as_integer_ratio()
+    common = gcd(numerator, 100)
+    numerator, denominator = numerator // common, denominator * 100 // common
+    return str(numerator) if denominator == 1 else f"{numerator}/{denominator}"
+
+
+def has_minor_unit(currency: str) -> bool:
+    """Whether fractions of a currency's unit can be paid: true of the euro, but not of the yen."""
+    return currency not in _WITHOUT_MINOR_UNIT
+
+
+def round_half_up(exact: Fraction) -> Amount:
+    """Rounds hundredths to whole ones. Halves are rounded away from zero, so that a credit and its correction
+    are the same amount."""
+    numerator, denominator = exact.as_integer_ratio()
+    whole = (2 * abs(numerator) + denominator) // (2 * denominator)
+    return Amount(-whole if numerator < 0 else whole)

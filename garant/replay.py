@@ -1,0 +1,50 @@
+"""Replays a history. The command `garant replay` does it in a process of its own, because it needs packages
+named `shared` and `services`, which the calling program may have, too."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from typing import NamedTuple
+
+from garant.errors import OperatorError
+from garant.events import EmittedEvent
+from garant.events.codec import decode_emitted_event
+
+
+class ReplayFailed(OperatorError):
+    """The history could not be replayed to its end. The message is the command's own."""
+
+
+class Replay(NamedTuple):
+    """What a history leads to."""
+
+    lines: list[bytes]
+    """The JSON of each event, byte for byte as the SLA service publishes it."""
+    digests: dict[int, str]
+    """The digest of each journal partition, in hexadecimal. A file is partition 0."""
+
+    def events(self) -> list[EmittedEvent]:
+        return [decode_emitted_event(line) for line in self.lines]
+
+
+def replay_file(file: str | os.PathLike[str]) -> Replay:
+    """Replays a replay file, without any service. Raises ReplayFailed, which names an invalid line."""
+    return _run("--", os.fspath(file))
+
+
+def replay_journal(archive: str | None = None) -> Replay:
+    """Replays the journal in an archive, or else the one on the installation's Kafka. Raises ReplayFailed."""
+    return _run("--kafka" if archive is None else f"--archive={archive}")
+
+
+def _run(*arguments: str) -> Replay:
+    command = [sys.executable, "-P", "-m", "garant", "replay", *arguments]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True)  # noqa: S603
+    said = done.stderr.decode(errors="replace").strip()
+    if done.returncode:
+        raise ReplayFailed(said.removeprefix("error: ") or f"The replay ended with status {done.returncode}.")
+    digests = re.findall(r"partition (\d+): digest (\w+)", said)
+    return Replay(done.stdout.splitlines(), {int(partition): digest for partition, digest in digests})

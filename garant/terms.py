@@ -1,0 +1,495 @@
+"""The terms of service as a document; docs/explanation/promises.md explains what they promise."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import date
+from decimal import Decimal
+from functools import cache, cached_property
+from typing import Annotated, Any, Literal, NamedTuple, get_args
+
+from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import asdict, fields, force_setattr, replace
+
+from garant.time import HOUR, MINUTE
+
+
+class Bounds(NamedTuple):
+    """The least and the greatest value of a number. msgspec's `Meta` cannot bound a Decimal."""
+
+    least: int
+    most: int
+
+
+class Since(NamedTuple):
+    """Marks a field that the terms have from this `form` on, or that had a narrower type `before` it."""
+
+    form: int
+    before: Any = None
+    was_required: bool = False
+
+
+Percent = Annotated[Decimal, Bounds(0, 100)]
+PercentOfFee = Annotated[Decimal, Bounds(0, 1_000)]
+HoursOfFee = Annotated[Decimal, Bounds(0, 100_000)]
+Hours = Annotated[int, Meta(ge=0, le=100_000)]
+Minutes = Annotated[int, Meta(ge=0, le=100_000)]
+ZoneKey = Annotated[str, Meta(max_length=100)]
+
+_PLAIN = re.compile(r"[0-9]{1,10}(\.[0-9]{1,9})?\Z")
+
+
+def check_range(name: str, value: Decimal, least: int, most: int) -> None:
+    """Raises ValueError for a number that is out of bounds, or not written plainly."""
+    # The form is checked first: an exact fraction with "1E-400000000" would need all memory.
+    if not _PLAIN.match(str(value)) or not least <= value <= most:
+        raise ValueError(f"{name} must be between {least} and {most}, written like 99.5")
+
+
+def unpack_type(annotation: Any) -> Iterator[Any]:
+    """An annotation and all that is nested in it: types, the values of a Literal, and constraints."""
+    yield annotation
+    for argument in get_args(annotation):
+        yield from unpack_type(argument)
+
+
+@cache
+def _decimal_bounds(struct: type[Struct]) -> dict[str, Bounds]:
+    return {
+        field.name: one
+        for field in fields(struct)
+        for one in unpack_type(field.type)
+        if isinstance(one, Bounds)
+    }
+
+
+class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A part of the terms. An unknown field is refused: without it, they would promise something else."""
+
+    def __post_init__(self) -> None:
+        for name, bounds in _decimal_bounds(type(self)).items():
+            if (value := getattr(self, name)) is not None:
+                for number in value.values() if isinstance(value, dict) else (value,):
+                    check_range(name, number, *bounds)
+        # msgspec leaves a field out only if it is the default itself, and a decoded "1" is only equal to it.
+        names, defaults = reversed(self.__struct_fields__), reversed(self.__struct_defaults__)
+        for name, default in zip(names, defaults, strict=False):
+            if getattr(self, name) == default:
+                force_setattr(self, name, default)
+
+
+class _WithShare(_Section, frozen=True):
+    """A part of the terms that names a share of the fee."""
+
+    def __post_init__(self) -> None:
+        if [getattr(self, name) for name in ("percent_of_fee", "hours_of_fee")].count(None) != 1:
+            raise ValueError("give either percent_of_fee or hours_of_fee")
+        super().__post_init__()
+
+
+class StartedDay(_Section, frozen=True, tag_field="rule", tag="started-day"):
+    """Each started 24 hours earn one daily rate."""
+
+
+class Exact(_Section, frozen=True, tag_field="rule", tag="exact"):
+    """Each millisecond of down time earns its local date's rate divided by that date's milliseconds, so many
+    `times`."""
+
+    times: Annotated[Decimal, Bounds(0, 1_000)] = Decimal(1)
+
+
+class PerDay(_WithShare, frozen=True, tag_field="rule", tag="per-day"):
+    """Each date that an outage of more than `longer_than_minutes` touches earns a share of the fee."""
+
+    longer_than_minutes: Minutes
+    hours_of_fee: Annotated[HoursOfFee | None, Since(3, HoursOfFee, was_required=True)] = None
+    percent_of_fee: Annotated[PercentOfFee | None, Since(3)] = None
+    even_if_met: Annotated[bool, Since(3)] = False
+
+
+class Tier(_Section, frozen=True):
+    """Below an uptime of `below_percent`, either `percent_of_fee` of the period's fee is credited, or the fee
+    for `hours_of_fee`."""
+
+    below_percent: Percent
+    percent_of_fee: PercentOfFee | None = None
+    hours_of_fee: HoursOfFee | None = None
+
+    def __post_init__(self) -> None:
+        if (self.percent_of_fee is None) == (self.hours_of_fee is None):
+            # Histories record the reason for a rejection, and a wrong threshold comes first.
+            check_range("below_percent", self.below_percent, *_decimal_bounds(Tier)["below_percent"])
+            raise ValueError("a tier needs either percent_of_fee or hours_of_fee")
+        super().__post_init__()
+
+
+class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
+    """A part of the period's fee, by its uptime. The lowest tier that was reached counts. Without tiers, the
+    promise has no credit."""
+
+    tiers: Annotated[tuple[Tier, ...], Meta(max_length=100)]
+
+
+class MaintenanceLimit(_Section, frozen=True):
+    """So many hours of downtime in a calendar week, month, quarter or year can be excluded."""
+
+    hours: Hours
+    per: Annotated[Literal["week", "month", "quarter", "year"], Since(3, Literal["month", "quarter", "year"])]
+
+
+class Maintenance(_Section, frozen=True):
+    excluded: bool
+    notice_hours: Hours
+    counts_as_up: bool = False
+    limit: MaintenanceLimit | None = None
+    windows: Annotated[Week | None, Since(3)] = None
+    """Weekly hours, in the time zone of the terms, that are excluded without an announcement."""
+
+    def __post_init__(self) -> None:
+        if self.windows is not None and not self.excluded:
+            raise ValueError("windows need excluded: true; set it, or remove them")
+        super().__post_init__()
+
+
+class Termination(_Section, frozen=True):
+    """The customer may terminate when `missed` of the last `of` periods were below `below_percent`; None:
+    below their target."""
+
+    missed: Annotated[int, Meta(ge=1, le=24)]
+    of: Annotated[int, Meta(ge=1, le=24)]
+    below_percent: Percent | None = None
+
+    def __post_init__(self) -> None:
+        if self.missed > self.of:
+            raise ValueError(f"{self.missed} of {self.of} periods can never be missed; swap the numbers")
+        super().__post_init__()
+
+
+class UptimeTerms(_Section, frozen=True):
+    target_percent: Percent
+    close_after_hours: Hours
+    bridge_hours: Hours
+    maintenance: Maintenance
+    credit: StartedDay | Exact | Tiers | PerDay
+    period: Literal["month", "quarter"] = "month"
+    min_outage_minutes: Minutes = 0
+    step_minutes: Minutes = 0
+    termination: Annotated[tuple[Termination, ...], Meta(max_length=10), Since(3)] = ()
+    measure: Annotated[Literal["time", "requests"], Since(3)] = "time"
+    whole_period: Annotated[bool, Since(3)] = False
+    """Whether a period's days out of service count as up."""
+
+    def __post_init__(self) -> None:
+        if self.measure == "requests":
+            if not isinstance(self.credit, Tiers | Exact):
+                raise ValueError("measure: requests needs the rule tiers or exact")
+            if self.min_outage_minutes or self.step_minutes:
+                raise ValueError(
+                    "measure: requests has no outages; remove min_outage_minutes and step_minutes"
+                )
+        super().__post_init__()
+
+
+class OutageTerms(_Section, frozen=True):
+    longer_than_hours: Hours
+    credit: StartedDay | Exact
+    longer_than_minutes: Annotated[Minutes, Since(3)] = 0
+    """Is added to the hours."""
+
+    @property
+    def longer_than_ms(self) -> int:
+        return self.longer_than_hours * HOUR + self.longer_than_minutes * MINUTE
+
+
+WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+
+LocalTime = Annotated[str, Meta(pattern=r"^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)")]
+Interval = tuple[LocalTime, LocalTime]
+"""Opening hours on one date, for example ("08:00", "17:00")."""
+Intervals = Annotated[tuple[Interval, ...], Meta(max_length=24)]
+
+
+def minute_of_day(time: str) -> int:
+    """How many minutes after midnight "08:00" is."""
+    return int(time[:2]) * 60 + int(time[3:])
+
+
+def _check_order(intervals: tuple[Interval, ...]) -> None:
+    for start, end in intervals:
+        if minute_of_day(end) < minute_of_day(start):
+            raise ValueError(f"opening hours {start} to {end} end before they begin; split them at midnight")
+
+
+class HolidayHours(_Section, frozen=True):
+    """Other opening hours for one date: a half-day, or hours on a Sunday."""
+
+    date: date
+    hours: Intervals
+
+    def __post_init__(self) -> None:
+        _check_order(self.hours)
+
+
+class Week(_Section, frozen=True, omit_defaults=False):
+    mon: Intervals = ()
+    tue: Intervals = ()
+    wed: Intervals = ()
+    thu: Intervals = ()
+    fri: Intervals = ()
+    sat: Intervals = ()
+    sun: Intervals = ()
+
+    def __post_init__(self) -> None:
+        for name in WEEKDAYS:
+            _check_order(getattr(self, name))
+
+
+Allowance = Annotated[str, Meta(pattern=r"^[0-9]{1,4}(m|h|bd)$(?!\n)")]
+NEXT_BUSINESS_DAY = "nbd"
+AnyAllowance = Annotated[
+    Annotated[str, Meta(pattern=r"^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)")] | None, Since(3, Allowance)
+]
+"""A length of time, the closing time of the next business day, or None for no deadline."""
+
+
+class Allowances(_Section, frozen=True):
+    down: AnyAllowance
+    serious: AnyAllowance
+    moderate: AnyAllowance
+    limited: AnyAllowance
+
+
+class FirstResponseTerms(_Section, frozen=True, rename={"on_premises": "on-premises"}):
+    """Allowances by deployment and severity, for the first response or for the resolution."""
+
+    cloud: Allowances
+    on_premises: Allowances
+
+
+class RepeatedMisses(_Section, frozen=True):
+    """So many missed first responses whose deadlines lie within so many dates."""
+
+    missed: Annotated[int, Meta(ge=1, le=1_000)]
+    days: Annotated[int, Meta(ge=1, le=3_660)]
+
+
+class LateCredit(_WithShare, frozen=True):
+    """A share of the month's fee for a missed first response: once, for each full `every_minutes` that it is
+    late, or only `after` repeated misses."""
+
+    percent_of_fee: PercentOfFee | None = None
+    hours_of_fee: HoursOfFee | None = None
+    every_minutes: Annotated[int, Meta(ge=1, le=100_000)] | None = None
+    after: RepeatedMisses | None = None
+
+    def __post_init__(self) -> None:
+        if self.after is not None and self.every_minutes is not None:
+            raise ValueError("after excludes every_minutes; remove one of them")
+        super().__post_init__()
+
+
+class SupportTerms(_Section, frozen=True):
+    week: Week
+    business_day_minutes: Annotated[int, Meta(ge=1, le=1_440)]
+    holidays: Annotated[tuple[date | HolidayHours, ...], Meta(max_length=1_000)]
+    at_risk_percent: Annotated[int, Meta(ge=1, le=100)]
+    news_grace_minutes: Annotated[int, Meta(ge=0, le=100_000)]
+    first_response: FirstResponseTerms
+    zone: ZoneKey | None = None
+    """The time zone of the opening hours and holidays; None: that of the terms."""
+    always_open: Annotated[
+        tuple[Literal["down", "serious", "moderate", "limited"], ...], Meta(max_length=4)
+    ] = ()
+    """The severities whose allowances run in elapsed time, on holidays too."""
+    late_credit: Annotated[LateCredit | None, Since(3)] = None
+    resolution: Annotated[FirstResponseTerms | None, Since(3)] = None
+
+    def allowances(self, severity: str) -> list[str]:
+        """Every allowance that a ticket of this severity can get."""
+        tables = filter(None, (self.first_response, self.resolution))
+        found = (getattr(row, severity) for table in tables for row in (table.cloud, table.on_premises))
+        return [*filter(None, found)]
+
+    def __post_init__(self) -> None:
+        for severity in self.always_open:
+            for allowance in self.allowances(severity):
+                if allowance.endswith("bd"):
+                    raise ValueError(
+                        f"always_open has {severity}, whose allowance {allowance} is in business days; "
+                        "give it in hours"
+                    )
+        super().__post_init__()
+
+
+def minutes_of_allowance(allowance: Allowance, terms: SupportTerms) -> int:
+    """How many minutes "30m", "4h" or "2bd" (business days) are. "nbd" has no fixed length, and counts as
+    one business day."""
+    if allowance == NEXT_BUSINESS_DAY:
+        return terms.business_day_minutes
+    if allowance.endswith("bd"):
+        return int(allowance[:-2]) * terms.business_day_minutes
+    return int(allowance[:-1]) * (60 if allowance.endswith("h") else 1)
+
+
+def weekly_minutes(terms: SupportTerms) -> int:
+    """The open minutes of a week without holidays."""
+    days = (getattr(terms.week, name) for name in WEEKDAYS)
+    return sum(
+        len({minute for start, end in day for minute in range(minute_of_day(start), minute_of_day(end))})
+        for day in days
+    )
+
+
+HourPrice = Annotated[Decimal, Bounds(1, 1_000_000_000)]
+CurrencyCode = Annotated[str, Meta(pattern=r"^[A-Z]{3}$(?!\n)")]
+
+
+class QuotaTerms(_Section, frozen=True):
+    """An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency."""
+
+    chf_per_hour: HourPrice
+    warn_percent: Annotated[tuple[Annotated[int, Meta(ge=1, le=1_000)], ...], Meta(max_length=20)]
+    per_hour: Annotated[dict[CurrencyCode, HourPrice], Meta(max_length=200), Since(3)] = {}
+    """Replaces `chf_per_hour` with an amount for each currency. One that is not listed has no quota."""
+
+    def __hash__(self) -> int:
+        return hash((self.chf_per_hour, self.warn_percent))
+
+    def price_of_hour(self, currency: str) -> Decimal | None:
+        """The yearly price that buys an hour; None where the currency has no quota."""
+        return self.per_hour.get(currency) if self.per_hour else self.chf_per_hour
+
+
+class Claim(_Section, frozen=True):
+    """The customer has to ask for a credit, within so many days of the last date of its period or outage;
+    None: at any time."""
+
+    within_days: Annotated[int, Meta(ge=0, le=3_660)] | None
+
+
+class Cap(_WithShare, frozen=True):
+    """The most that is credited for one outage, in a period, in a billing period (`term`) or in 12 months."""
+
+    per: Literal["outage", "period", "term", "12-months"]
+    percent_of_fee: Annotated[Decimal, Bounds(0, 10_000)] | None = None
+    hours_of_fee: HoursOfFee | None = None
+
+
+Share = Tier | PerDay | LateCredit | Cap
+"""Each has either `percent_of_fee` or `hours_of_fee`."""
+FeeBasis = Literal["days", "twelfth", "price"]
+
+
+class CreditTerms(_Section, frozen=True):
+    """What the fee of a day is, how small and how large credits can be, whether they have to be claimed, and
+    what becomes of them when the subscription ends."""
+
+    fee: Annotated[FeeBasis, Since(3, Literal["days", "twelfth"])] = "days"
+    claim: Claim | None = None
+    at_end: Literal["owed", "forfeited"] = "owed"
+    caps: Annotated[tuple[Cap, ...], Meta(max_length=4), Since(3)] = ()
+    minimum: Annotated[Decimal, Bounds(0, 1_000_000), Since(3)] = Decimal(0)
+    """A credit that is not above it is 0."""
+
+    def __post_init__(self) -> None:
+        if len({cap.per for cap in self.caps}) < len(self.caps):
+            raise ValueError("two caps have the same `per`; keep the lower one")
+        super().__post_init__()
+
+
+class Plan(_Section, frozen=True):
+    """The sections in which a plan differs from the base. Each replaces that of the base whole."""
+
+    uptime: UptimeTerms | UnsetType | None = UNSET
+    outage: OutageTerms | UnsetType | None = UNSET
+    support: SupportTerms | UnsetType | None = UNSET
+    quota: QuotaTerms | UnsetType | None = UNSET
+    credits: CreditTerms | UnsetType = UNSET
+
+
+PlanName = Annotated[str, Meta(min_length=1, max_length=200)]
+DEFAULT_BRIDGE_HOURS = 6
+
+
+class Terms(_Section, frozen=True, dict=True):
+    """A complete document of terms. A section that is None makes no such promise."""
+
+    zone: ZoneKey
+    uptime: UptimeTerms | None
+    outage: OutageTerms | None
+    support: SupportTerms | None
+    quota: QuotaTerms | None
+    credits: CreditTerms = CreditTerms()
+    plans: Annotated[dict[PlanName, Plan], Meta(max_length=100)] = {}
+
+    def __post_init__(self) -> None:
+        if self.outage is not None and self.uptime is None:
+            raise ValueError("outage needs uptime; add an uptime promise, or set outage to null")
+        _check_measure(self.uptime, self.outage, "outage")
+        for name, plan in self.plans.items():
+            sections = {"uptime": self.uptime, "outage": self.outage} | _own_sections(plan)
+            if sections["outage"] is not None and sections["uptime"] is None:
+                raise ValueError(
+                    f"outage needs uptime, which plan {name} does not have; set its outage to null, too"
+                )
+            _check_measure(sections["uptime"], sections["outage"], f"the outage of plan {name}")
+        super().__post_init__()
+
+    def __hash__(self) -> int:
+        return hash((self.zone, self.uptime, self.outage, self.support, self.quota, self.credits))
+
+    @property
+    def bridge_hours(self) -> int:
+        """The longest unmeasured time that counts as down. It is a matter of targets, which plans share, so
+        that of the base applies to all of them."""
+        return DEFAULT_BRIDGE_HOURS if self.uptime is None else self.uptime.bridge_hours
+
+    def for_plan(self, plan: str | None) -> Terms:
+        """The terms of a subscription on `plan`. Those of no plan, or of an unknown one, are the base."""
+        return self._by_plan[plan] if plan in self.plans else self
+
+    @cached_property
+    def _by_plan(self) -> dict[str | None, Terms]:
+        return {name: replace(self, plans={}, **_own_sections(plan)) for name, plan in self.plans.items()}
+
+    def of_all_plans(self) -> list[Terms]:
+        """The base, and the terms of each plan."""
+        return [self, *self._by_plan.values()] if self.plans else [self]
+
+
+def _check_measure(uptime: UptimeTerms | None, outage: OutageTerms | None, name: str) -> None:
+    if uptime is not None and outage is not None and uptime.measure == "requests":
+        raise ValueError(f"measure: requests has no outages; set {name} to null")
+
+
+def _own_sections(plan: Plan) -> dict[str, Any]:
+    return {name: section for name, section in asdict(plan).items() if section is not UNSET}
+
+
+BUILT_IN_VERSION = "2023-02-02"
+
+_OFFICE_HOURS: tuple[Interval, ...] = (("08:00", "17:00"),)
+
+BUILT_IN_UPTIME = UptimeTerms(
+    target_percent=Decimal("99.5"),
+    close_after_hours=6,
+    bridge_hours=6,
+    maintenance=Maintenance(excluded=False, notice_hours=48),
+    credit=StartedDay(),
+)
+BUILT_IN_OUTAGE = OutageTerms(longer_than_hours=24, credit=StartedDay())
+BUILT_IN_SUPPORT = SupportTerms(
+    week=Week(mon=_OFFICE_HOURS, tue=_OFFICE_HOURS, wed=_OFFICE_HOURS, thu=_OFFICE_HOURS, fri=_OFFICE_HOURS),
+    business_day_minutes=540,
+    holidays=(),
+    at_risk_percent=75,
+    news_grace_minutes=5,
+    first_response=FirstResponseTerms(
+        cloud=Allowances(down="1h", serious="4h", moderate="1bd", limited="2bd"),
+        on_premises=Allowances(down="4h", serious="1bd", moderate="2bd", limited="3bd"),
+    ),
+)
+BUILT_IN_QUOTA = QuotaTerms(chf_per_hour=Decimal("1000"), warn_percent=(75, 90, 100))
+BUILT_IN = Terms("Europe/Zurich", BUILT_IN_UPTIME, BUILT_IN_OUTAGE, BUILT_IN_SUPPORT, BUILT_IN_QUOTA)
+"""The terms of 2 February 2023, which apply until others are published."""

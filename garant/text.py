@@ -1,0 +1,13 @@
+"""Text as people paste it."""
+
+from __future__ import annotations
+
+import unicodedata
+
+INVISIBLE = dict.fromkeys(map(ord, "\u00ad\u200b\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\ufeff"))
+"""What comes along when people copy from a web page or an email."""
+
+
+def clean_text(text: str) -> str:
+    """`text` without invisible characters and surrounding spaces, its accents joined to their letters."""
+    return text.strip() if text.isascii() else unicodedata.normalize("NFC", text.translate(INVISIBLE)).strip()

@@ -1,1 +1,0 @@
-"""The models and endpoints of each service's HTTP API, and the client that calls them."""

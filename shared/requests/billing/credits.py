@@ -1,0 +1,132 @@
+"""The bodies and queries of requests about credits and their transfers."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated
+
+from pydantic import Field, StringConstraints, model_validator
+
+from garant.choices import CreditStatus
+from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
+from garant.client.fields import Id
+from shared.requests.billing.fields import Day, Line, Money, Reason, SignedMoney
+from shared.requests.request_body import RequestBody
+from shared.web.api import AnyId, Text
+from shared.web.paging import PageByNumber
+
+Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
+NewConditions = tuple[SignedMoney, bool, date | None, bool]
+
+
+class CreditQuery(PageByNumber):
+    """The credits to list: those that meet all conditions."""
+
+    after: int = Field(default=0, ge=0, lt=2**63, description="Only credits with lower numbers than this")
+    status: CreditStatus | None = None
+    account: AnyId | None = None
+    search: Text | None = Field(
+        default=None, description="A part of an account, its customer's name or a credit's id"
+    )
+
+
+class SettleCredit(RequestBody):
+    """`amount` was paid out (above zero) or is waived (below). `settlement` is an id that the caller chooses,
+    so that a repeated request settles nothing twice. Either a `reason` or a `document` is needed."""
+
+    settlement: Annotated[Text, StringConstraints(min_length=1, max_length=600)]
+    credit: AnyId
+    amount: SignedMoney
+    reason: Reason | None = None
+    document: Line | None = Field(
+        default=None,
+        description="The number of the invoice or credit note with which another billing system deducted "
+        "the amount. An amount below zero says that it was voided",
+    )
+
+    @model_validator(mode="after")
+    def _check_reason(self) -> SettleCredit:
+        if self.reason is None and self.document is None:
+            raise ValueError("give the document that deducted the credit, or a reason")
+        return self
+
+
+class ReleaseCredit(RequestBody):
+    """Releases a held credit: who decided that (`author`), and why.
+
+    `release` is an id that the caller chooses, so that a repeated request releases nothing twice. If another
+    `amount` than the one given is held by now, nothing is released.
+    """
+
+    release: Id
+    credit: AnyId
+    author: Line
+    reason: Reason
+    amount: Money | None = None
+
+
+class ReleaseCredits(RequestBody):
+    """Releases several held credits: who decided that (`author`), and why.
+
+    `release` is an id that the caller chooses; the same id releases a credit once.
+    """
+
+    release: Id
+    credits: dict[AnyId, Money] = Field(
+        max_length=MAX_CREDITS_AT_ONCE,
+        description="The amount that is held of each credit, by the credit's id",
+    )
+    author: Line
+    reason: Reason
+
+
+class ResolveQuarantined(RequestBody):
+    """What was decided on a credit in quarantine."""
+
+    resolution: Reason
+    book: bool = Field(default=False, description="Book the total of a credit that was restated")
+
+
+class DeclineCredits(RequestBody):
+    credits: list[AnyId] = Field(max_length=MAX_CREDITS_AT_ONCE)
+    author: AnyId = Field(max_length=200)
+
+
+class ClaimCredit(RequestBody):
+    """The customer has asked for a credit; `author` is who records that.
+
+    `claim` is an id that the caller chooses, so that a repeated request records nothing twice.
+    """
+
+    claim: Id
+    credit: AnyId = Field(description="That of a month or quarter need not be granted yet")
+    author: Line
+    asked_on: Day | None = Field(default=None, description="The local date of the request; by default today")
+    reference: Line | None = Field(default=None, description="Where the request is, such as a ticket")
+    reason: Reason | None = Field(default=None, description="Why it is accepted even if it is late")
+
+
+class OwnClaim(RequestBody):
+    contact: Id = Field(description="Who claims")
+
+
+class ProposedRevisions(RequestBody):
+    revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
+    conditions: dict[AnyId, NewConditions] = Field(
+        default={},
+        description="By the id of a booked credit: its new total, whether that needs a claim, by which day, "
+        "and whether it is forfeited at the end",
+    )
+
+
+class TransferQuery(PageByNumber):
+    """The transfers to list."""
+
+    waiting: bool | None = Field(default=None, description="true: only what no issued invoice deducts yet")
+    only_problems: bool = Field(default=False, description="true: only what is hindered now")
+
+
+class RetryTransfers(RequestBody):
+    """Without a `credit`, all that have a problem."""
+
+    credit: AnyId | None = None

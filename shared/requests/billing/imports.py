@@ -1,0 +1,102 @@
+"""The bodies and queries of requests about imports of customers."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import Field, StringConstraints, field_validator, model_validator
+
+from garant.choices import Term
+from garant.client.fields import Id
+from shared.customer_import.columns import ADDRESS_COLUMNS, FIELDS
+from shared.locales.locale import Language
+from shared.requests.billing.fields import Day, Money, PlanName, Targets
+from shared.requests.request_body import RequestBody
+from shared.web.api import AnyId, Text
+from shared.web.paging import PageById
+
+_MAX_ROWS = 500
+
+
+class ImportedContact(RequestBody):
+    address: Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+@[!-~]+$")]
+    name: Annotated[Text, StringConstraints(max_length=300)] = ""
+
+
+class ImportRow(RequestBody):
+    """A subscription as it should be. What is left out stays as it is, or gets its default."""
+
+    subscription: Id
+    account: Id | None = None
+    price: Money | None = None
+    currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] | None = None
+    term: Term | None = None
+    starts_on: Day | None = None
+    ends_on: Day | None = None
+    continues: bool = Field(default=False, description="Without `ends_on`: withdraw the cancellation")
+    deployment: Literal["cloud", "on-premises"] | None = None
+    targets: Targets | None = None
+    language: Language | None = None
+    plan: PlanName | None = Field(
+        default=None, description='A plan of the terms, in any case and spacing; "" for their base'
+    )
+    invoice_from: Day | None = Field(
+        default=None, description="Without it, terms of a new subscription that have begun wait for a person"
+    )
+    customer: dict[str, Text] = Field(
+        default={}, description="Billing details, as in PUT /customers/ID; an empty one stays as it is"
+    )
+    contacts: list[ImportedContact] = Field(default=[], max_length=100, description="For support")
+
+    @field_validator("customer")
+    @classmethod
+    def _check_fields(cls, customer: dict[str, str]) -> dict[str, str]:
+        if not customer.keys() <= set(ADDRESS_COLUMNS):
+            raise ValueError(f"its fields are {', '.join(ADDRESS_COLUMNS)}")
+        return customer
+
+
+class ImportRows(RequestBody):
+    """Rows of an import, each for another subscription. Those of one account belong in one request."""
+
+    rows: list[ImportRow] = Field(max_length=_MAX_ROWS)
+
+    @model_validator(mode="after")
+    def _check_distinct(self) -> ImportRows:
+        if len({row.subscription for row in self.rows}) != len(self.rows):
+            raise ValueError("a subscription is named twice")
+        return self
+
+
+class PutColumnMapping(RequestBody):
+    """The field of some of a sheet's `headers`, or "" to ignore one. The others are guessed."""
+
+    headers: list[str] = Field(min_length=1, max_length=256)
+    columns: dict[str, str]
+    price_per: Literal["", "seat", "subscription"] = ""
+
+    @model_validator(mode="after")
+    def _check_columns(self) -> PutColumnMapping:
+        if self.columns.keys() - self.headers or set(self.columns.values()) - {"", *FIELDS}:
+            raise ValueError(f"columns maps headers to these fields: {', '.join(FIELDS)}")
+        return self
+
+
+class WaitingQuery(PageById):
+    """The subscriptions to list."""
+
+    account: AnyId | None = None
+
+
+class DecideWaiting(RequestBody):
+    """The waiting terms of one `subscription`, or `all` of them."""
+
+    subscription: Id | None = None
+    all: bool = False
+    terms: int | None = Field(default=None, description="How many you saw; another number by now is a 409")
+
+    @model_validator(mode="after")
+    def _check_choice(self) -> DecideWaiting:
+        if self.all == (self.subscription is not None):
+            raise ValueError("give either a subscription or all")
+        return self

@@ -1,0 +1,99 @@
+"""The bodies and queries of requests about invoices and credit notes."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AwareDatetime, Field, StringConstraints
+
+from garant.client.fields import Id
+from shared.requests.billing.fields import Day, Line, Money, Reason, SignedMoney
+from shared.requests.request_body import RequestBody
+from shared.web.api import AnyId, Text
+from shared.web.paging import PageById
+
+Number = Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}[0-9]{4}-[0-9]{6,7}$")]
+
+
+class InvoiceQuery(PageById):
+    """The invoices to list: those that meet all conditions. Both dates are included."""
+
+    account: AnyId | None = None
+    subscription: AnyId | None = None
+    issued_from: Day | None = None
+    issued_through: Day | None = None
+    voided: bool | None = Field(default=None, description="true: only void invoices; false: only valid ones")
+    total: Money | None = Field(default=None, description='The total to pay, for example "1200.00"')
+    search: Text | None = Field(
+        default=None, description="A part of the invoice's number, account, subscription or customer's name"
+    )
+    newest_first: bool = Field(default=False, description="Then `after` is the number before which to go on")
+
+
+class DraftQuery(PageById):
+    """The drafts to list: of all terms that begin by the local date `through`, by default today."""
+
+    through: Day | None = None
+    account: AnyId | None = None
+    only_final: bool = Field(default=False, description="Only final invoices, which can be waived")
+
+
+class CreditNoteQuery(PageById):
+    """The credit notes to list."""
+
+    account: AnyId | None = None
+    newest_first: bool = Field(default=False, description="Then `after` is the number before which to go on")
+
+
+class IssueInvoices(RequestBody):
+    """Issues the invoices of all terms that begin by the local date `through`, which may be two years ahead.
+    With a `subscription`, issues only that subscription's invoices, even if more than two terms are due.
+    Final invoices are issued if the time to waive them is over by that date."""
+
+    through: Day
+    subscription: Id | None = None
+
+
+class VoidInvoice(RequestBody):
+    """Why the invoice is voided. With `replace` its term is invoiced again at once."""
+
+    reason: Reason
+    replace: bool = False
+
+
+class WaiveRise(RequestBody):
+    """Who decided (`author`) that no final invoice is issued, and why. If the price rises come to another
+    `amount` by now (without VAT, before credits), nothing is waived."""
+
+    author: Line
+    reason: Reason
+    amount: Money | None = None
+
+
+class EnterLostInvoice(RequestBody):
+    """An invoice as the customer has it. What it deducted of credits is left out: billing works that out."""
+
+    number: Number
+    subscription: AnyId
+    issued_on: Day
+    term_start: Day = Field(description="On a final invoice: the date on which the subscription ended")
+    fee: Money | None = Field(default=None, description="Without VAT; null on a final invoice")
+    price_settlements: dict[Day, SignedMoney] = Field(
+        default={},
+        max_length=1_000,
+        description="Without VAT, by the first date of the term in which the price changed",
+    )
+    total: Money
+    accept_total: bool = Field(default=False, description="Record it even if no credits explain the total")
+
+
+class EnterLostVoid(RequestBody):
+    """An invoice that was voided after the dump."""
+
+    number: Number
+    voided_at: AwareDatetime
+    reopen_credits: bool = Field(default=False, description="Open its credits, if Kafka lost the void too")
+
+
+class ResumeInvoicing(RequestBody):
+    last_number: str = Field(max_length=100, description="The highest that went out; empty if none ever did")

@@ -1,0 +1,114 @@
+"""The bodies and queries of requests about subscriptions."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from msgspec import UNSET
+from pydantic import BaseModel, Field, StringConstraints
+
+from garant.choices import V2_TERMS_WARNING, Language, Term
+from garant.client.fields import Id
+from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted, start_event_type
+from garant.money import parse_amount
+from shared.requests.billing.fields import Day, Money, PlanName, Targets
+from shared.requests.request_body import RequestBody
+from shared.web.api import AnyId
+from shared.web.paging import PageById, PageByNumber
+
+LastEvent = Annotated[
+    int | None,
+    Field(
+        description="The number of the subscription's last event that you know of, from "
+        "/subscription-events: where there is a newer one, the response is a 409"
+    ),
+]
+
+
+class StartSubscription(RequestBody):
+    """A subscription as it was sold. `price` is that of a term, for example "1200.00"."""
+
+    account: Id
+    subscription: Id
+    deployment: Literal["cloud", "on-premises"]
+    targets: Targets
+    price: Money
+    currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] = "CHF"
+    term: Term = Field(description=f"The billing period. {V2_TERMS_WARNING}")
+    starts_on: Day
+    language: Language
+    plan: PlanName | None = Field(default=None, description="A plan of the terms; without it, their base")
+    invoice_from: Day | None = Field(
+        default=None,
+        description="For a customer of another system before: invoice only terms that start from then on",
+    )
+
+    def to_event(self) -> SubscriptionStarted:
+        parsed = {"targets": tuple(self.targets), "price": parse_amount(self.price)}
+        return start_event_type(self.term)(**{**self.model_dump(exclude={"invoice_from"}), **parsed})
+
+
+class ChangeSubscription(RequestBody):
+    """What changes on the local date `effective_on`."""
+
+    effective_on: Day
+    price: Money | None = None
+    deployment: Literal["cloud", "on-premises"] | None = None
+    targets: Targets | None = None
+    plan: PlanName | None = Field(
+        default=None,
+        description='A plan of the terms; null or "" for their base. Leave it out to keep the plan',
+    )
+    last_event: LastEvent = None
+
+    def to_event(self, account: str, subscription: str) -> SubscriptionChanged:
+        return SubscriptionChanged(
+            account=account,
+            subscription=subscription,
+            effective_on=self.effective_on,
+            price=UNSET if self.price is None else parse_amount(self.price),
+            deployment=UNSET if self.deployment is None else self.deployment,
+            targets=UNSET if self.targets is None else tuple(self.targets),
+            plan=self.plan if "plan" in self.model_fields_set else UNSET,
+        )
+
+
+class CancelSubscription(RequestBody):
+    """The subscription ends at the beginning of the local date `ends_on`."""
+
+    ends_on: Day
+    last_event: LastEvent = None
+
+    def to_event(self, account: str, subscription: str) -> SubscriptionCancelled:
+        return SubscriptionCancelled(account, subscription, self.ends_on)
+
+
+class SetInvoiceFrom(RequestBody):
+    """Terms that start on or after the local date `invoice_from` are invoiced here."""
+
+    invoice_from: Day
+
+
+class SubscriptionQuery(PageById):
+    """The subscriptions to list."""
+
+    account: AnyId | None = None
+    plan: PlanName | None = Field(default=None, description="Only those on this plan today; empty: on none")
+
+
+class SubscriptionEventQuery(PageByNumber):
+    """The events to list: of all subscriptions of an account, or of one."""
+
+    account: AnyId
+    subscription: AnyId | None = None
+
+
+class PricedSubscription(BaseModel):
+    """What decides a subscription's support hours."""
+
+    price: Money
+    currency: str = Field(pattern=r"^[A-Z]{3}$")
+    term: Term
+    starts_on: Day
+    plan: PlanName | None = None
+    on: Day = Field(description="The date from which it has this price and plan")

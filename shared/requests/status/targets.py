@@ -1,0 +1,96 @@
+"""The requests that list, try and configure targets, and correct their history."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field
+
+from garant.client.status.targets import Condition
+from garant.events import MAX_CHECKS, MAX_LOCATIONS
+from shared.requests.status.checks import HostText, ProbeCheck, PromQlText
+from shared.requests.status.fields import InstantText
+from shared.targets.checks import TARGET
+from shared.web.paging import PageByNumber
+
+
+def _one_line(text: str) -> str:
+    if not text.strip() or not text.isprintable():
+        raise ValueError("write it in one line, and not empty")
+    return text.strip()
+
+
+class Trial(BaseModel):
+    """What to probe. Only addresses that the agents' own files allow are probed."""
+
+    model_config = ConfigDict(extra="forbid")
+    name: Annotated[str, AfterValidator(_one_line)] = Field(
+        max_length=200, description="As customers know it"
+    )
+    host: HostText = Field(description="Host name or address")
+    checks: list[ProbeCheck] = Field(min_length=1, max_length=MAX_CHECKS)
+    locations: list[Annotated[str, Field(pattern=f"^{TARGET}$")]] = Field(
+        min_length=1, max_length=MAX_LOCATIONS, description="Where agents probe it from"
+    )
+    query: PromQlText | None = Field(
+        default=None,
+        description='For Prometheus locations, where a check has none. Left out, it stays; "" removes it',
+    )
+
+
+class TargetSettings(Trial):
+    interval_s: int = Field(default=10, ge=1, le=86_400)
+    confirm_down: int = Field(default=2, ge=1, le=100, description="Slots that confirm an outage")
+    confirm_up: int = Field(default=2, ge=1, le=100, description="Slots that confirm its end")
+    page_group: str | None = Field(
+        default=None, max_length=40, description="Group of the status page that shows it; null: not public"
+    )
+
+
+class NewTarget(TargetSettings):
+    target: str | None = Field(default=None, pattern=f"^{TARGET}$", description="By default made of the name")
+
+
+class TargetPage(PageByNumber):
+    """Which targets a list has."""
+
+    q: str = Field(default="", max_length=200, description="A part of the name, id or host")
+    state: Condition | None = None
+
+
+class NewCorrection(BaseModel):
+    """How the target was from `starts_at` until `ends_at`, whatever was measured."""
+
+    model_config = ConfigDict(extra="forbid")
+    starts_at: InstantText
+    ends_at: InstantText
+    state: Literal["up", "down", "unmeasured"]
+    reason: Annotated[str, AfterValidator(_one_line)] = Field(
+        max_length=1_000, description="It is kept for ever, so do not name anybody"
+    )
+
+
+class CorrectionBatch(BaseModel):
+    """So many different corrections, of any number of requests, have this `id`. Credits are computed once all
+    have arrived, or five minutes after the last that did."""
+
+    model_config = ConfigDict(extra="forbid")
+    id: str = Field(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f]*$")
+    size: int = Field(ge=1, le=2**31 - 1)
+
+
+class ImportedCorrection(BaseModel):
+    """How a former monitor saw a target from `starts_at` until `ends_at`."""
+
+    model_config = ConfigDict(extra="forbid")
+    target: str = Field(min_length=1, max_length=200)
+    starts_at: InstantText
+    ends_at: InstantText
+    state: Literal["up", "down"]
+    reason: str = Field(default="", max_length=1_000, pattern=r"^[^\x00-\x1f]*$")
+    batch: CorrectionBatch | None = None
+
+
+class ImportedCorrections(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    corrections: list[ImportedCorrection] = Field(min_length=1, max_length=100)

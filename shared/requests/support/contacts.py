@@ -1,0 +1,58 @@
+"""The bodies and queries about accounts and contacts."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AfterValidator, Field, StringConstraints
+
+from garant.client.fields import Id
+from garant.client.support.fields import EmailAddress, Line
+from garant.email_address import normalize_address
+from shared.locales.locale import Language
+from shared.requests.request_body import RequestBody
+from shared.web.api import Text
+from shared.web.paging import PageById
+
+
+class PutContact(RequestBody):
+    """A person of an account. `addresses`: what this person writes from; we write to the first one."""
+
+    account: Id
+    addresses: Annotated[
+        tuple[Annotated[str, StringConstraints(max_length=254)], ...], Field(max_length=50)
+    ] = ()
+    name: Line = ""
+    language: Language
+    notifications: bool = Field(default=True, description="Whether warnings and notices go to this person")
+    subscription: Id | None = Field(default=None, description="The one this person writes about, of several")
+
+
+class AccountQuery(PageById):
+    """The customers to list."""
+
+    search: Text = Field(
+        default="", description="A part of the account, of a subscription, or of a person's name or address"
+    )
+    account: list[Text] = Field(default=[], max_length=1_000, description="Only these accounts")
+    also: list[Text] = Field(
+        default=[],
+        max_length=1_000,
+        description="With `search`: accounts to list, too, such as those that billing has found by name",
+    )
+
+
+class ImportedContact(RequestBody):
+    """A person of an account. A known contact keeps its language, and its name unless one is given."""
+
+    account: Id
+    address: Annotated[EmailAddress, AfterValidator(lambda text: normalize_address(text).lower())]
+    name: Line = ""
+    language: Language = "en"
+
+
+class ImportContacts(RequestBody):
+    """The contacts to add. With `dry_run` nothing changes."""
+
+    contacts: list[ImportedContact] = Field(max_length=50_000)
+    dry_run: bool = False

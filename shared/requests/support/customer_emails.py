@@ -1,0 +1,55 @@
+"""The emails that billing asks support to send to an account's contacts: `POST /statement-emails` and
+`POST /credit-emails`."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated, Literal
+
+from pydantic import Base64Bytes, BaseModel, Field
+
+from garant.choices import LANGUAGES, Language
+from shared.requests.support.invoice_email import MAX_PDF_BYTES
+from shared.web.api import AnyId
+
+MOST_CREDITS = 100
+"""In one email."""
+
+_Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
+CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
+
+
+class StatementEmail(BaseModel):
+    """A statement for the account's contacts who read `language`. Each gets that of a month once."""
+
+    account: AnyId
+    month: date = Field(description="Its first day")
+    language: Language
+    pdf: Base64Bytes = Field(max_length=MAX_PDF_BYTES)
+
+
+class AnnouncedCredit(BaseModel):
+    """A credit as it stands. Amounts are hundredths."""
+
+    credit: AnyId = Field(max_length=500)
+    subscription: AnyId
+    revision: int = Field(ge=1, lt=2**31)
+    names: dict[Language, str] = Field(
+        min_length=len(LANGUAGES), description="What it is for, in each language"
+    )
+    currency: str = Field(pattern="^[A-Z]{3}$")
+    total: _Hundredths | None = Field(description="Null where it must be claimed, and is under review")
+    approved_before: _Hundredths = 0
+    must_be_claimed: bool = False
+    claim_until: date | None = None
+    outcome: CreditOutcome = Field(
+        description="ending: the subscription has an end, so that no invoice may follow. forfeits: the same, "
+        "and then the credit is lost"
+    )
+
+
+class CreditEmail(BaseModel):
+    """Credits of an account that have changed. The email has those that its contacts do not know so yet."""
+
+    account: AnyId
+    credits: list[AnnouncedCredit] = Field(max_length=MOST_CREDITS)

@@ -1,0 +1,46 @@
+"""The email with an invoice or credit note that billing asks support to send: `POST /invoice-emails`,
+and what became of it: `GET /invoice-emails`.
+
+`to` is personal data: it is never logged.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, Base64Bytes, BaseModel, ConfigDict, Field
+
+from garant.email_address import normalize_address
+from shared.locales.locale import Language
+from shared.web.paging import PageById
+
+MAX_PDF_BYTES = 1_000_000
+NUMBER = r"^[A-Z0-9-]{1,20}$"
+
+
+class InvoiceEmail(BaseModel):
+    """An email to a customer. The same document is sent once, however often it is asked for.
+
+    Amounts and dates are as the customer's language writes them. `due_on` is empty where nothing is to be
+    paid, and `credited` where no credit was deducted. With `resent_at` (ms) somebody asked for the document
+    again: that email, too, is sent once, and takes the place of earlier ones.
+    """
+
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    kind: Literal["invoice", "credit-note"]
+    number: str = Field(pattern=NUMBER)
+    account: str = Field(max_length=200)
+    to: Annotated[str, AfterValidator(normalize_address)]
+    language: Language
+    total: str = Field(max_length=100)
+    due_on: str = Field(default="", max_length=100)
+    credited: str = Field(default="", max_length=100)
+    pdf: Base64Bytes = Field(max_length=MAX_PDF_BYTES)
+    resent_at: int | None = Field(default=None, ge=0, lt=2**63)
+
+
+class DeliveryQuery(PageById):
+    """The emails with invoices and credit notes to list."""
+
+    number: str | None = Field(default=None, pattern=NUMBER, description="All emails with this document")

@@ -1,0 +1,61 @@
+"""The bodies that manage staff, their sign-in and their reply templates."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AfterValidator, Field, StringConstraints
+
+from garant.choices import Role
+from garant.client.support.fields import EmailAddress, Line, check_one_line
+from garant.client.support.staff import TemplateText
+from shared.locales.locale import Language
+from shared.requests.request_body import RequestBody
+from shared.requests.support.portal import Secret
+
+
+class StaffName(RequestBody):
+    """What colleagues call somebody."""
+
+    name: Annotated[
+        str,
+        StringConstraints(strip_whitespace=True, min_length=1, max_length=200),
+        AfterValidator(check_one_line),
+    ]
+
+
+class StaffDetails(StaffName):
+    """What the console learnt when somebody signed in. A field that is left out stays as it is."""
+
+    email: EmailAddress | None = None
+    roles: list[Role] | None = None
+
+
+class StaffChange(RequestBody):
+    force: bool = Field(default=False, description="Even if no admin is left, or the address has access")
+
+
+class StaffRoles(StaffChange):
+    roles: list[Role] = Field(min_length=1)
+
+
+class Invitation(StaffRoles):
+    address: EmailAddress
+    name: Line = Field(default="", max_length=200)
+    language: Language | None = Field(default=None, description="Of the email; without it none is sent")
+
+
+class StaffLinkRequest(RequestBody):
+    address: EmailAddress
+    browser: str = Field(pattern=r"^[A-Za-z0-9_-]{43}$", description="A secret from the browser's cookie")
+    language: Language
+
+
+class StaffLinkUse(Secret):
+    asked: StaffLinkRequest | None = Field(default=None, description="This browser's last request")
+
+
+class PutReplyTemplate(RequestBody):
+    """The template in every language in which it exists."""
+
+    texts: dict[Language, TemplateText] = Field(min_length=1)

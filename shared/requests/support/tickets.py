@@ -1,0 +1,188 @@
+"""The bodies and queries about tickets."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, Base64Bytes, BaseModel, Field, StringConstraints, model_validator
+
+from garant import events
+from garant.client.fields import Id
+from garant.client.support.fields import EmailAddress, Line, RequestTime, StaffId
+from shared.requests.request_body import RequestBody
+from shared.user_input.encoded_words import sanitize_header
+
+Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
+
+
+def _check_not_blank(text: str) -> str:
+    if not text.strip():
+        raise ValueError("there is no text; leave the field out where there is nothing to say")
+    return text
+
+
+LongText = Annotated[
+    str, StringConstraints(max_length=100_000, pattern=r"^[^\x00]*$"), AfterValidator(_check_not_blank)
+]
+
+
+class NewAttachment(RequestBody):
+    """A file. The end of its name says what kind of file it is."""
+
+    name: Annotated[str, StringConstraints(min_length=1, max_length=300), AfterValidator(sanitize_header)]
+    content: Base64Bytes
+
+
+Attachments = Annotated[list[NewAttachment], Field(max_length=100)]
+
+
+class OpenTicket(RequestBody):
+    """A ticket to open, for what did not come by email."""
+
+    account: Id
+    subscription: Id | None = Field(
+        default=None, description="By default the contact's, or the active one that began first"
+    )
+    severity: events.Severity
+    kind: events.TicketKind = "unclassified"
+    received_at: RequestTime | None = Field(default=None, description="When it reached you; by default now")
+    contact: Id | None = Field(default=None, description="Who asks; needed to answer in writing")
+    subject: Line | None = None
+    text: LongText | None = Field(default=None, description="What was said, as a note")
+    attachments: Attachments = Field(default=[], description="Files to keep with that note")
+    ticket: Id | None = Field(default=None, description="An id of your own; by default the next number")
+    acknowledge: bool = Field(
+        default=True, description="Email the contact when the first response is due, once that is known"
+    )
+
+
+class ChangeTicket(RequestBody):
+    """`at`: when it happened, by default now."""
+
+    at: RequestTime | None = None
+
+
+class ClassifyTicket(ChangeTicket):
+    """What kind of ticket it is: only work on tickets of the kind `account` counts towards the quota."""
+
+    kind: events.TicketKind
+
+
+class ChangeSeverity(ChangeTicket):
+    """The severity from `at` on. A higher one can only bring the deadline forward, a lower one only move it
+    back."""
+
+    severity: events.Severity
+
+
+class Respond(ChangeTicket):
+    """A response by a person. A `text` is emailed to the person who asked, now; without one it is only
+    recorded that somebody answered, at `at`."""
+
+    text: LongText | None = None
+    attachments: Attachments = Field(default=[], description="Files to send with it")
+    copies_to: list[EmailAddress] | None = Field(
+        default=None,
+        max_length=50,
+        description="Exactly who else gets the text, each in an email of their own; by default the ticket's "
+        "`copies_to`",
+    )
+    keep_open: bool = Field(default=False, description="The ticket then waits for us, not for the customer")
+
+    @model_validator(mode="after")
+    def _text_is_sent_now(self) -> Respond:
+        if self.text is not None and self.at is not None:
+            raise ValueError(
+                "a text goes out now: leave `at` out, or leave the text out if you answered before"
+            )
+        if self.text is None and (self.attachments or self.copies_to):
+            raise ValueError("attachments and copies need a text that goes out")
+        return self
+
+
+class ChooseParticipant(RequestBody):
+    """Whether one of the ticket's `others` gets its replies from now on."""
+
+    address: EmailAddress
+    gets_replies: bool
+
+
+class LogWork(ChangeTicket):
+    """Minutes of work, done at `at`. `entry` is an id of your own; by default the next number."""
+
+    entry: Id | None = None
+    minutes: Minutes
+
+
+class CorrectWork(ChangeTicket):
+    """What a work entry says from now on; without `at` its date stays."""
+
+    entry: Id
+    minutes: Minutes
+
+
+class ReassignTicket(RequestBody):
+    """The account that the ticket really belongs to."""
+
+    account: Id
+    subscription: Id | None = Field(
+        default=None, description="By default the contact's, or the active one that began first"
+    )
+    contact: Id | None = None
+
+
+class MergeTickets(RequestBody):
+    """Another ticket of the same customer, about the same matter."""
+
+    ticket: Id
+
+
+class AddNote(ChangeTicket):
+    """What happened at `at`, or what colleagues should know: a text, files, or both."""
+
+    text: LongText | None = None
+    attachments: Attachments = Field(default=[])
+
+    @model_validator(mode="after")
+    def _check_not_empty(self) -> AddNote:
+        if self.text is None and not self.attachments:
+            raise ValueError("write a text, or attach a file")
+        return self
+
+
+class ReportViewer(RequestBody):
+    """Whether the person types an answer."""
+
+    is_typing: bool = False
+
+
+class AssignTicket(RequestBody):
+    """Who takes care of the ticket; null: nobody yet."""
+
+    assignee: StaffId | None = None
+
+
+class TicketFilter(BaseModel):
+    """Which tickets to list: those that match everything given."""
+
+    status: Literal["open", "closed", "withdrawn"] | None = None
+    account: Id | None = None
+    subscription: Id | None = None
+    severity: events.Severity | None = None
+    kind: events.TicketKind | None = None
+    assignee: StaffId | None = Field(default=None, description="Who takes care of it")
+    assigned: bool | None = Field(default=None, description="Whether anybody takes care of it")
+    overdue: bool | None = Field(
+        default=None, description="Whether it is open, and its first response is late and still missing"
+    )
+    waiting_for_customer: bool | None = Field(
+        default=None, description="Whether it is open, and the customer is to write next"
+    )
+    moved: bool | None = Field(default=None, description="Whether it was moved, or merged into another")
+    q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
+        default="",
+        description="Words, or parts of words, that all stand in the ticket: in its id, account, subject, "
+        "emails or notes, or in the name or address of somebody who wrote",
+    )
+    before: Id | None = Field(default=None, description="The last ticket of the page before")
+    limit: Annotated[int, Field(ge=1, le=1_000)] = 100

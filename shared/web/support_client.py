@@ -1,0 +1,74 @@
+"""Asks the support service, which sends all of our emails, for other services."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urlencode
+
+from garant.client import send_request
+from garant.client.endpoint import Endpoint
+from garant.client.tokens import TokenMissing
+
+T = TypeVar("T")
+
+_TIMEOUT_S = 30.0
+REFUSED = (413, 422)
+"""What support answers where it does not accept a request as it is, and never will."""
+
+
+class SupportAway(Exception):
+    """The support service accepts nothing now; the message says why, without an address."""
+
+
+class Refusal(NamedTuple):
+    """An answer with a status in REFUSED. `fields` has the path to each wrong field, without its value."""
+
+    status: int
+    fields: list[list[str]]
+
+
+class SupportClient:
+    """Asks the support service at `url`; `token` gives its token. `settings` is the prefix of the settings
+    that have them, "GARANT_STATUS_SUPPORT". With `service` it asks another service in the same way."""
+
+    def __init__(self, url: str, token: Callable[[], str], settings: str, service: str = "support") -> None:
+        self._url, self._token, self._settings, self._service = url, token, settings, service
+
+    async def call(
+        self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
+    ) -> T | Refusal:
+        """The answer of an endpoint, with `ids` in its path. Raises SupportAway."""
+        path = endpoint.path_to(*ids) + (f"?{urlencode(query, doseq=True)}" if query else "")
+        status, answer = await self.request(endpoint.method, path, body)
+        if status not in REFUSED:
+            return endpoint.read(answer)
+        try:
+            return Refusal(status, [list(map(str, one["loc"])) for one in answer["detail"]])
+        except (KeyError, TypeError):
+            return Refusal(status, [])
+
+    async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
+        """The status and the JSON of the answer: a good one, or one of REFUSED. Raises SupportAway for
+        others."""
+        import asyncio  # commands import this module, and must start quickly
+
+        return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
+
+    def get(self, endpoint: Endpoint[T], timeout_s: float) -> T:
+        """Like `call` for an endpoint without parameters, but it blocks."""
+        return endpoint.read(self._send("GET", endpoint.path, None, timeout_s)[1])
+
+    def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:
+        try:
+            headers = {"Authorization": f"Bearer {self._token()}"}
+            answer = send_request(method, self._url + path, body, headers, timeout_s)
+        except TokenMissing as error:
+            raise SupportAway(str(error)) from None
+        except OSError as error:
+            reason = f"{self._service} does not answer ({type(error).__name__}); see {self._settings}_URL"
+            raise SupportAway(reason) from None
+        if answer.status >= 300 and answer.status not in REFUSED:
+            advice = f"see {self._settings}_TOKEN" if answer.status in (401, 403) else "see its log"
+            raise SupportAway(f"{self._service} answered {answer.status}; {advice}")
+        return answer.status, answer.json()
