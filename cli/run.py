@@ -102,8 +102,8 @@ def _load_service(service: str, package: str, port: int | None = None) -> tuple[
 
 
 def _watch_certificates(services: dict[str, Any]) -> AbstractContextManager[None]:
-    from shared.security.certificate_sources import list_common_sources
     from shared.security.certificate_watch import watch_certificates
+    from shared.service.certificates import list_common_sources
 
     sources = []
     for service, settings in services.items():

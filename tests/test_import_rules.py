@@ -82,6 +82,15 @@ def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None
 
 
 LAYERS = {
+    "garant": (
+        *("unicode14", "errors", "choices", "decoding", "money", "time", "text", "email_address", "home"),
+        *("terms", "events", "client", "replay"),
+    ),
+    "shared": (
+        *("clock", "calendar", "topics", "settings", "locales", "security", "user_input"),
+        *("runtime", "tracing", "web", "kafka", "database", "service", "profile", "terms", "targets"),
+        *("figures", "alerts", "activity", "customer_import", "requests", "old_paths"),
+    ),
     "services/billing": (
         *("tables", "migrations", "metrics", "runtime"),
         *("customers", "subscriptions", "credits", "invoices", "transfers"),
@@ -490,7 +499,7 @@ RULES = {
         uses(
             r"services\.(?!status\.public\b)\w+",
             "aiokafka|kafka|faststream|sqlalchemy",
-            r"shared\.(kafka\w*|database|requests|security\.tokens|web\.api|runtime\.service_runner)",
+            r"shared\.(kafka\w*|database|requests|security\.tokens|web\.api|service\.service_runner)",
             r"garant\.client|shared\.web\.(support_client|handover)",
         ),
         (),

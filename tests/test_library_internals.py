@@ -73,7 +73,7 @@ USES = {
         "7c65f953a030",
         "tests/shared/kafka/test_topic_reader.py",
     ),
-    "shared/runtime/health.py": Use(
+    "shared/service/health.py": Use(
         "uvicorn.Server", ("uvicorn.server",), "c1be9d133467", "tests/shared/web/test_http_limits.py"
     ),
     "shared/web/limits.py": Use(

@@ -21,8 +21,8 @@ from garant.errors import OperatorError
 from shared.kafka.blocking_reader import BrokerUnreachable
 from shared.kafka.wait import wait_for_broker
 from shared.runtime.checkout import DEPLOY_FILES
-from shared.runtime.health import check_port
 from shared.security.private_files import make_private_folder
+from shared.service.health import check_port
 from shared.settings import KafkaSettings
 
 DEPLOY = DEPLOY_FILES / "kafka"

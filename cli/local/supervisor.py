@@ -17,8 +17,8 @@ from cli.local.child_process import ForkedProcess, ends_with_starter, stop_proce
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import Component
 from garant.client import send_request
-from shared.runtime.health import check_port
 from shared.security.private_files import make_private_folder
+from shared.service.health import check_port
 
 _STOP_S = 30.0
 _FIRST_PAUSE_S = 0.5

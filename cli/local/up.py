@@ -68,7 +68,7 @@ _USED_BY_SERVICES = (
     "fastapi",
     "jinja2",
     "shared.database",
-    "shared.runtime.service_runner",
+    "shared.service.service_runner",
     "shared.database.event_outbox",
     "sqlalchemy.dialects.sqlite",
     "uvicorn.lifespan.off",

@@ -10,8 +10,9 @@ from services.support.email.server_certificates import list_mail_servers
 from services.support.settings import SupportSettings
 from shared.clock import wall_clock
 from shared.runtime.diagnosis import Diagnosis
-from shared.security.certificate_sources import CertificateFile, list_common_sources
+from shared.security.certificate_sources import CertificateFile
 from shared.security.certificate_watch import RUNBOOK, read_expiries
+from shared.service.certificates import list_common_sources
 
 
 def diagnose_certificates(inputs: ServiceInputs, no_outside: bool) -> list[Diagnosis]:

@@ -69,10 +69,11 @@ from shared.database import (
 from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
 from shared.database.queues import run_queue
-from shared.runtime.health import Heartbeat, check_port
+from shared.kafka.connection import KafkaConnection
 from shared.runtime.metrics import update_lag
-from shared.runtime.service_runner import KafkaConnection, run_service
 from shared.security.tokens import caller_token, service_token
+from shared.service.health import Heartbeat, check_port
+from shared.service.service_runner import run_service
 from shared.settings import DatabaseSettings, KafkaSettings
 from shared.terms.follower import TermsFollower
 from shared.topics import Topic

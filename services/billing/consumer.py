@@ -35,10 +35,10 @@ from services.billing.tables import MAX_IN_QUERY, positions
 from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.kafka.blocking_reader import to_record
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.topic_reader import Batch, KafkaRecord
 from shared.runtime.failpoints import failpoint
-from shared.runtime.service_runner import KafkaConnection
 from shared.topics import CREDITS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from shared.tracing import spans
 from shared.tracing.context import cause_of

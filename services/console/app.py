@@ -41,9 +41,9 @@ from services.console.staff.screen import find_screens
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
-from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import service_token
+from shared.service import health
 from shared.settings import KafkaSettings
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from shared.web.api import add_health

@@ -30,9 +30,10 @@ from services.probe.results.publisher import Publisher, encode_record
 from services.probe.results.spool import Spool, has_unconverted_records
 from services.probe.schedule import SlotClock
 from shared.runtime.stop_signal import on_stop_signal
-from shared.security.certificate_sources import CertificateSource, list_common_sources
+from shared.security.certificate_sources import CertificateSource
 from shared.security.certificate_watch import watch_certificates
 from shared.security.private_files import make_private_folder
+from shared.service.certificates import list_common_sources
 from shared.settings import HomeSettings, KafkaSettings
 from shared.user_input.yaml_text import ConfigurationInvalid
 

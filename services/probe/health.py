@@ -15,8 +15,8 @@ from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
 from services.probe.results.outbox import Outbox
-from shared.runtime.health import Server
 from shared.security.proxies import refuse_public
+from shared.service.health import Server
 from shared.web.limits import limit_bodies
 
 _STUCK_AFTER_S = 10.0

@@ -30,9 +30,9 @@ from shared.kafka.publish import service_broker
 from shared.kafka.security import watch_connection
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import reach_broker
-from shared.runtime import health
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
+from shared.service import health
 from shared.settings import KafkaSettings
 from shared.web.api_wrapper import wrap_api
 

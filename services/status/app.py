@@ -72,10 +72,10 @@ from shared.database import (
     open_engine,
     wall_clock,
 )
-from shared.runtime.health import Heartbeat, PortTaken, check_port
-from shared.runtime.service_runner import Task, run_service
 from shared.security.private_files import make_private_folder
 from shared.security.tokens import caller_token, service_token
+from shared.service.health import Heartbeat, PortTaken, check_port
+from shared.service.service_runner import Task, run_service
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
 from shared.web.api import add_portal_routes

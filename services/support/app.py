@@ -49,10 +49,11 @@ from shared.database import (
     write_transaction,
 )
 from shared.database.event_outbox import publish_outbox
-from shared.runtime.health import Heartbeat, check_port
+from shared.kafka.connection import KafkaConnection
 from shared.runtime.metrics import update_lag
-from shared.runtime.service_runner import KafkaConnection, Task, run_service
 from shared.security.tokens import service_token
+from shared.service.health import Heartbeat, check_port
+from shared.service.service_runner import Task, run_service
 from shared.settings import DatabaseSettings, KafkaSettings
 from shared.terms.follower import TermsFollower
 

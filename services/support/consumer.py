@@ -37,10 +37,10 @@ from services.support.tickets.apply_events import DeadlineEvent, apply_deadline_
 from shared.activity.published import find_published
 from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.topic_reader import Batch, KafkaRecord
 from shared.runtime.failpoints import failpoint
-from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, Topic
 from shared.tracing import spans

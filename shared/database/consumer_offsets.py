@@ -14,9 +14,9 @@ from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
 from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
 
 from shared.database import read_transaction, upsert_all, write_transaction
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.subscribe import BatchHandler, commit_offsets, subscribe_batches
 from shared.kafka.topic_reader import FOLLOWER_WAIT_MS, Batch, check_next_offsets, next_offsets_of
-from shared.runtime.service_runner import KafkaConnection
 from shared.topics import Topic
 
 

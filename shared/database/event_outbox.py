@@ -26,10 +26,10 @@ from garant.events.origin import Origin
 from shared.database import PUBLISHING, Clock, WriteWatch, insert_all, next_numbers
 from shared.database.leader_election import leadership
 from shared.kafka.cloudevents import event_headers
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.ordered_producer import OutgoingRecord, append_records, count_partitions, partition_of
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error
 from shared.runtime.failpoints import failpoint
-from shared.runtime.service_runner import KafkaConnection
 from shared.topics import Topic, key_of
 from shared.tracing import spans
 from shared.tracing.context import Trace, add_trace_header, new_trace

@@ -506,7 +506,7 @@ MODULES = {
     "shared.format_duration": "shared.locales.durations",
     "shared.gzip_batches": "services.sla.runtime.fetching.gzip_batches",
     "shared.header_names": "shared.kafka.header_names",
-    "shared.health": "shared.runtime.health",
+    "shared.health": "shared.service.health",
     "shared.http": "shared.web.api",
     "shared.http_client": "shared.web",
     "shared.http_client.retry_after": "shared.web.retry_after",
@@ -536,7 +536,9 @@ MODULES = {
     "shared.range_reader": "services.sla.runtime.fetching.range_reader",
     "shared.read_topic": "shared.kafka.blocking_reader",
     "shared.record_runs": "services.sla.runtime.fetching.record_runs",
-    "shared.service_runner": "shared.runtime.service_runner",
+    "shared.runtime.health": "shared.service.health",
+    "shared.runtime.service_runner": "shared.service.service_runner",
+    "shared.service_runner": "shared.service.service_runner",
     "shared.stop_signal": "shared.runtime.stop_signal",
     "shared.stored_terms": "shared.terms.store",
     "shared.support_client": "shared.web.support_client",
@@ -1057,10 +1059,12 @@ NAMES: dict[str, dict[str, str]] = {
         "garant.events.origin": "ORIGIN Origin origin_of parse_origin remember_origin"
     },
     "shared.kafka.security": {"shared.kafka.login_errors": "TokenDenied"},
+    "shared.security.certificate_sources": {"shared.service.certificates": "list_common_sources"},
     "shared.security.private_files": {"garant.home": "DEFAULT_HOME home_folder"},
     "shared.security.tokens": {
         "garant.client.tokens": "Token TokenMissing check_token environment_token read_token"
     },
+    "shared.service.service_runner": {"shared.kafka.connection": "KafkaConnection"},
     "shared.status_notifications": {
         "garant.choices": "Language",
         "garant.client.support.notifications": "NotificationState",

@@ -16,10 +16,10 @@ from sqlalchemy import Engine, Table
 from garant.terms import BUILT_IN
 from shared.database import read_transaction, write_transaction
 from shared.kafka.blocking_reader import read_topic
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.permissions import PermissionMissing, permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import RecordsMissing, RecordsUnreadable, follow_partitions, list_partitions
-from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.terms.store import TermsRecord, read_accepted_terms, read_records, store_records
 from shared.topics import TERMS_EVENTS

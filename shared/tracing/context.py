@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from garant.events.origin import Origin
 
 if TYPE_CHECKING:
-    from shared.kafka.topic_reader import KafkaRecord
+    from aiokafka import ConsumerRecord
 
 TRACEPARENT = "traceparent"
 """Header name, in the form of W3C Trace Context."""
@@ -71,7 +71,7 @@ class Cause(NamedTuple):
         return self.trace if self.has_span else None
 
 
-def cause_of(record: KafkaRecord, topic: str) -> Cause:
+def cause_of(record: ConsumerRecord[bytes, bytes], topic: str) -> Cause:
     """The trace of a record that was consumed: that of its headers, or a new one that begins with it. `topic`
     is the topic's name in the registry."""
     trace = trace_from_headers(record.headers)

@@ -16,7 +16,7 @@ from cli.local.ports import accepts, free_port
 from cli.local.run_state import read_run
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.topic_admin import ensure_topics
-from shared.runtime.health import PortTaken
+from shared.service.health import PortTaken
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
 from tests.conftest import StartKafka

@@ -18,7 +18,7 @@ from rich.console import Console
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import AlreadyRuns, Run, lock_home, read_run, write_run
 from cli.local.supervisor import Program, Supervisor, last_line
-from shared.runtime.health import PortTaken
+from shared.service.health import PortTaken
 from tests.commands.helper import garant
 from tests.commands.helper import run as run_command
 from tests.waiting import WITHIN_S, eventually

@@ -13,7 +13,7 @@ from services.support.consumer import subscribe, wait_for_subscriptions
 from services.support.settings import SupportSettings
 from services.support.tables import activity, subscriptions
 from shared.database import read_transaction, wall_clock
-from shared.runtime.service_runner import KafkaConnection
+from shared.kafka.connection import KafkaConnection
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.librdkafka import Raw, produce
 from tests.sla.service import subscription

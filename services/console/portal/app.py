@@ -29,9 +29,9 @@ from services.console.portal.settings import PortalSettings
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
-from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token
+from shared.service import health
 from shared.settings import KafkaSettings
 from shared.web.api import add_health
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from starlette.types import ASGIApp
 
-from shared.runtime.health import serve_until_cancelled
+from shared.service.health import serve_until_cancelled
 
 _FINISH_S = 5
 

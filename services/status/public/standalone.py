@@ -11,8 +11,8 @@ from services.status.public.listening import listen, serve_on
 from services.status.public.origin_client import Origin
 from services.status.public.page_copy import PageCopy
 from services.status.public.settings import PublicSettings
-from shared.runtime.health import check_port
 from shared.security.private_files import make_private_folder
+from shared.service.health import check_port
 
 
 async def serve_copy(settings: PublicSettings, origin: Origin, home: Path) -> None:

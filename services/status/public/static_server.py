@@ -15,7 +15,7 @@ from starlette.types import ASGIApp
 from garant.errors import OperatorError
 from services.status.public.page_cache import PageCache
 from services.status.public.server import serve_pages
-from shared.runtime.health import check_port
+from shared.service.health import check_port
 from shared.web.limits import HttpConnection, limit_bodies
 
 _FOLDER, _SECURE = "GARANT_STATUS_WEB_FOLDER", "GARANT_STATUS_WEB_SECURE"

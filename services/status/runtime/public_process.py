@@ -14,7 +14,7 @@ from time import sleep
 import structlog
 
 from garant.errors import OperatorError
-from shared.runtime.health import PortTaken, check_port
+from shared.service.health import PortTaken, check_port
 
 log = structlog.get_logger()
 

@@ -39,10 +39,10 @@ from services.billing.tables import (
 from shared.database import event_outbox, write_transaction
 from shared.database.consumer_offsets import read_offsets
 from shared.kafka.blocking_reader import read_topic
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.ordered_producer import append_records, partition_of
 from shared.kafka.publish import send_record
 from shared.requests.billing.imports import ImportRow
-from shared.runtime.service_runner import KafkaConnection
 from shared.topics import BILLING_CREDITS
 from tests.billing.helper import ON_BOTH, Billing, billing_database, credit, month_closed
 from tests.billing.restores import Restorable

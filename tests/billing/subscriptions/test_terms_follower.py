@@ -13,7 +13,7 @@ from services.billing.app import serve
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import BILLING_DATABASE, terms_records
 from shared.database import read_transaction
-from shared.runtime.service_runner import KafkaConnection
+from shared.kafka.connection import KafkaConnection
 from shared.terms.follower import TermsFollower, catch_up_with_terms
 from shared.topics import CREDITS, TERMS_EVENTS
 from tests.billing.helper import credit

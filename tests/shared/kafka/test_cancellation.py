@@ -16,9 +16,9 @@ from aiokafka.errors import KafkaError
 from aiokafka.producer.sender import Sender
 
 from services.status.runtime.cancellation import heed_cancellation
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.publish import service_broker
 from shared.kafka.topic_reader import follow_partitions
-from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.topics import REJECTED
 from tests.source_files import Source, read_product

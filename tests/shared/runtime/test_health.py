@@ -6,8 +6,8 @@ import socket
 
 import pytest
 
-from shared.runtime import health
-from shared.runtime.health import Heartbeat, PortTaken, check_port
+from shared.service import health
+from shared.service.health import Heartbeat, PortTaken, check_port
 
 
 def test_a_task_without_progress_and_a_batch_without_end_are_stuck(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,7 +19,7 @@ from sqlalchemy import Engine
 
 from services.billing.tables import BILLING_DATABASE
 from shared.database import open_engine
-from shared.runtime.health import Server
+from shared.service.health import Server
 from shared.web import limits as http_limits
 from shared.web.limits import MAX_BODY_BYTES, limit_bodies
 from tests.shared.apis import APIS, TOKEN, build_billing_api

@@ -6,7 +6,7 @@ import pytest
 
 from cli.local.ports import HOST, free_port
 from services.status.runtime import public_process
-from shared.runtime.health import PortTaken
+from shared.service.health import PortTaken
 
 
 def test_the_port_is_waited_for_but_not_for_ever(monkeypatch):

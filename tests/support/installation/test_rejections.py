@@ -23,8 +23,8 @@ from services.support.installation.rejections.rejection import describe_rejectio
 from services.support.installation.rejections.store import read_last_records, store_rejections
 from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.topic_admin import ensure_topics
-from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED, SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES
 from tests.effort import tries

@@ -24,10 +24,10 @@ from services.support.installation.rejections.rejection import NewRejection, des
 from services.support.installation.rejections.store import LastRecord, read_last_records, store_rejections
 from shared.clock import Clock
 from shared.kafka.cloudevents import DEAD_LETTER_REASON
+from shared.kafka.connection import KafkaConnection
 from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
-from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED
 

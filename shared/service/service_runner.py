@@ -3,24 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import logging
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from collections.abc import Coroutine, Mapping
 from typing import Any
 
 import structlog
-from faststream.kafka import KafkaBroker
 from starlette.types import ASGIApp
 
 from shared.database import DatabaseConfig, translate_database_errors
-from shared.kafka.blocking_reader import BrokerUnreachable
-from shared.kafka.permissions import ACCESS, PERMISSION_ERRORS, explain_error
-from shared.kafka.publish import service_broker
-from shared.kafka.security import watch_connection
-from shared.kafka.topic_admin import ensure_topics
-from shared.kafka.wait import reach_broker
-from shared.runtime.health import serve_until_cancelled
+from shared.kafka.connection import KafkaConnection
 from shared.runtime.stop_signal import on_stop_signal
-from shared.settings import KafkaSettings
+from shared.service.health import serve_until_cancelled
 from shared.web.api_wrapper import wrap_api
 
 log = structlog.get_logger()
@@ -32,50 +24,6 @@ _FINISH_S = 10
 
 Task = Coroutine[Any, Any, None]
 """What runs beside the others for as long as the service does."""
-
-
-class KafkaConnection:
-    """A service's connection to Kafka, which may be away, also when the service starts.
-
-    `connected` is set once the broker has answered and records are consumed. `failed` gets the exception that
-    ended consuming.
-    """
-
-    def __init__(self, kafka: KafkaSettings, service: str) -> None:
-        # The client logs each failed attempt; we log once that we wait.
-        logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
-        self.kafka, self.service = kafka, service
-        self.broker: KafkaBroker = service_broker(kafka, service)
-        self.connected = asyncio.Event()
-        self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-
-    async def run(self, check: Callable[[], Awaitable[None]] | None = None) -> None:
-        """Waits for the broker, calls `check`, and consumes records until that fails. Raises what `check`
-        raises, and the exception that ended consuming."""
-        await reach_broker(self.kafka)
-        await asyncio.to_thread(ensure_topics, self.kafka, ACCESS[self.service])
-        while check is not None:
-            try:
-                await check()
-                break
-            except BrokerUnreachable:  # it answered a moment ago, so it is only busy
-                await asyncio.sleep(1)
-                await reach_broker(self.kafka)
-        await self.broker.start()
-        self.connected.set()
-        watching = asyncio.create_task(watch_connection(self.kafka))
-        try:
-            await self.failed
-        except PERMISSION_ERRORS as error:
-            raise explain_error(self.kafka, error) from error
-        finally:
-            watching.cancel()
-
-    def problems(self, subscriber: Any) -> list[str]:
-        """Why `subscriber` consumes nothing; empty where it has partitions."""
-        if self.connected.is_set() and subscriber.consumer and subscriber.consumer.assignment():
-            return []
-        return ["no partitions yet: Kafka is away or another instance has all"]
 
 
 async def run_service(
