@@ -16,7 +16,7 @@ async def keep_handing_over(
     queue: str,
     send: Callable[[], Awaitable[object]],
     beat: Callable[[], None],
-    rest: Callable[[], Awaitable[None]],
+    rest: Callable[[], Awaitable[object]],
     retry_s: float | None = None,
     note_away: Callable[[bool], object] = lambda _: None,
 ) -> None:
