@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 from typing import NamedTuple
 
 from garant.errors import OperatorError
@@ -32,7 +33,7 @@ class Replay(NamedTuple):
 
 def replay_file(file: str | os.PathLike[str]) -> Replay:
     """Replays a replay file, without any service. Raises ReplayFailed, which names an invalid line."""
-    return _run("--", os.fspath(file))
+    return _run(str(Path(file).absolute()))  # so that no name is taken for an option
 
 
 def replay_journal(archive: str | None = None) -> Replay:

@@ -183,3 +183,14 @@ def relay() -> Iterator[Relay]:
     server.start()
     yield server
     server.stop()
+
+
+@pytest.fixture
+def other_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """New processes start in, and have on their path, a folder whose packages have the names of Garant's."""
+    folder = tmp_path / "other-project"
+    for name in ("cli", "services", "shared"):
+        (folder / name).mkdir(parents=True)
+        (folder / name / "__init__.py").write_text("raise SystemExit('another program was imported')")
+    monkeypatch.setenv("PYTHONPATH", str(folder))
+    monkeypatch.chdir(folder)

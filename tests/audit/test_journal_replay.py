@@ -16,6 +16,7 @@ from cli.audit.snapshot_proof import SnapshotContradicted
 from cli.main import app
 from garant.events import ClockAdvanced, CreditGranted
 from garant.events.codec import encode_state
+from garant.replay import replay_journal
 from services.sla.audit.explain.explanation import explain_credit
 from services.sla.audit.explain.quick_explanation import explain_from_snapshot, explain_progressively
 from services.sla.checkpoints.credit_revisions import find_revisions, replay_credit
@@ -80,6 +81,15 @@ def test_an_archive_gives_the_same_bytes_and_digest_as_kafka(
     results = [garant("replay", "--kafka"), garant("replay", "--archive", archive)]
     assert [result.stdout_bytes.splitlines() for result in results] == [[data for _, data in EMITTED]] * 2
     assert results[0].stderr.splitlines()[:-1] == results[1].stderr.splitlines()[:-1]
+
+
+@pytest.mark.usefixtures("installation", "other_project")
+def test_a_program_with_its_own_shared_and_services_replays_kafka_and_an_archive() -> None:
+    """The command's worker processes must not find that program's packages either."""
+    assert garant("archive", "write", "archive").exit_code == 0
+    replay = replay_journal()
+    assert replay.lines == [data for _, data in EMITTED]
+    assert replay_journal("archive") == replay
 
 
 def test_a_replay_from_a_snapshot_ends_with_the_same_digest(installation: KafkaSettings) -> None:

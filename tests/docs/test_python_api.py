@@ -15,13 +15,24 @@ from tests.shared.apis import build_billing_api
 from tests.source_files import ROOT
 
 PAGE = (ROOT / "docs/how-to/python-api.md").read_text()
-EXAMPLES = re.findall(r"```python\n((?s:.*?))```\n\n((?:    .*\n)+)", PAGE)
+EXAMPLES = re.findall(r"```python\n([^`]*)```\n\n((?:    .*\n)+)", PAGE)
+TEAM_FILES = dict(re.findall(r"```python\n# (\S+\.py)\n([^`]*)```", PAGE))
+"""The billing team's program, which tests/installed runs."""
+
+
+def write_team_project(folder):
+    """Writes the files of a project that has packages with the names of Garant's."""
+    for name, text in TEAM_FILES.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(text)
+        (folder / name).with_name("__init__.py").touch()
+    shutil.copy(ROOT / "tests/audit/golden/states.history.jsonl", folder / "history.jsonl")
 
 
 @pytest.mark.slow
 def test_each_example_prints_what_stands_below_it(tmp_path):
-    assert len(EXAMPLES) == PAGE.count("```python") > 0
-    shutil.copy(ROOT / "tests/audit/golden/states.history.jsonl", tmp_path / "history.jsonl")
+    assert len(EXAMPLES) == PAGE.count("```python") - len(TEAM_FILES) > 0
+    write_team_project(tmp_path)
     with (
         billing_database("sqlite", tmp_path) as engine,
         serve_api(build_billing_api(engine, TOKEN), "billing"),

@@ -27,7 +27,7 @@ from shared.kafka.ordered_producer import partition_of
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.garant_up import garant_in, new_environment, running
-from tests.installed.environments import build_wheel, commit_sources, install_with_pip, install_with_uv, run
+from tests.installed.environments import build_wheel, install_with_pip, install_with_uv, run
 from tests.librdkafka import produce
 from tests.waiting import eventually
 
@@ -39,16 +39,6 @@ for file in importlib.metadata.files("garant"):
 """
 
 pytestmark = [pytest.mark.needs("git"), pytest.mark.slow, pytest.mark.deadline(900)]
-
-
-@pytest.fixture(scope="module")
-def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return commit_sources(tmp_path_factory.mktemp("sources"))
-
-
-@pytest.fixture(scope="module")
-def wheel(sources: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build_wheel(sources, tmp_path_factory.mktemp("dist"))
 
 
 @pytest.fixture(scope="module")
