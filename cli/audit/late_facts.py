@@ -8,6 +8,7 @@ from heapq import merge
 import click
 
 from garant.client.status.late_facts import LateFact
+from garant.text import blank_unprintable
 from garant.time import SECOND
 from services.sla.audit.format_values import format_local_time
 
@@ -40,7 +41,7 @@ def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None =
             for one, words in zip(effects, worded, strict=False)
         ]
         lines += [f"  and {len(effects) - len(worded):,} more"] if len(worded) < len(effects) else []
-    return ["".join(one if one.isprintable() else " " for one in line) for line in lines]
+    return [blank_unprintable(line) for line in lines]
 
 
 def print_late_facts(parts: Sequence[tuple[list[LateFact], str]], most: int | None, err: bool) -> None:

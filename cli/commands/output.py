@@ -12,6 +12,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from garant.text import blank_unprintable
 from garant.time import format_instant
 
 T = TypeVar("T")
@@ -75,7 +76,7 @@ def one_line(value: object) -> str:
     if isinstance(value, list):
         value = ", ".join(str(one) for one in value)
     text = "" if value is None else str(value)
-    return "".join(one if one.isprintable() else " " for one in text)
+    return blank_unprintable(text)
 
 
 def is_interactive() -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 from sqlalchemy import BigInteger, Column, Index, MetaData, String, Table
 
+from garant.text import blank_unprintable
 from shared.activity.actions import id_field
 
 _LENGTHS = {"author": 200, "subject": 500, "account": 200, "reason": 1_000}
@@ -37,4 +38,4 @@ def activity_row(source: str, number: int, at: int, action: str, fields: Mapping
 
 
 def _printable(text: str) -> str | None:
-    return "".join(one if one.isprintable() else " " for one in text) or None
+    return blank_unprintable(text) or None

@@ -19,6 +19,7 @@ from garant.events import (
 )
 from garant.events.codec import Undecodable, decode_event
 from garant.events.origin import ORIGIN, Origin, parse_origin
+from garant.text import blank_unprintable
 from garant.time import format_instant, plausible_instant
 from services.sla.projections.states.uptime_projection import UptimeEvent
 from shared.kafka.blocking_reader import Record
@@ -106,7 +107,7 @@ def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) 
     else:
         return
     line = f"{UPTIME_CHANGES.name}/{record.partition}/{record.offset}: {what}, by {by}"
-    printable = "".join(one if one.isprintable() else " " for one in line)
+    printable = blank_unprintable(line)
     changes.stated[index : index + 1] = [(plausible_instant(record.timestamp_ms), printable)]
 
 

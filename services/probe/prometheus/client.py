@@ -17,6 +17,7 @@ import msgspec
 from msgspec import Struct
 
 from garant.errors import OperatorError
+from garant.text import blank_unprintable
 
 MAX_POINTS = 11_000
 """Prometheus refuses a range query with more steps than this."""
@@ -174,7 +175,7 @@ def _redact(server: PrometheusServer, text: str) -> str:
     """The server's own words as one short line without secrets."""
     for secret in server.secrets:
         text = text.replace(secret, "***")
-    return "".join(one if one.isprintable() else " " for one in text[:300])
+    return blank_unprintable(text[:300])
 
 
 def _read_series(result: _RawSeries) -> Series:

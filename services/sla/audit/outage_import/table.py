@@ -15,6 +15,7 @@ from typing import TypeVar
 from msgspec import Struct
 
 from garant.events import State
+from garant.text import blank_unprintable
 from services.sla.audit.outage_import.entries import Entry, end_log_entries, join_entries
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
@@ -157,7 +158,7 @@ class _Reader:
         if (end is None and not self._is_log) or (end is not None and end < start):
             self.problems.append(Problem("no_end" if end is None else "ends_before_start", row.line))
             return None
-        reason = "".join(one if one.isprintable() else " " for one in cells["reason"] or cells["msg"])
+        reason = blank_unprintable(cells["reason"] or cells["msg"])
         reason = " ".join(reason.split())[:_MAX_REASON]
         is_change = {"1": True, "0": False}.get(cells["important"]) if self._is_kuma else None
         return Entry(row.line, state, start, end, reason, fold_text(cells["target"]), is_change)
