@@ -52,13 +52,12 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
         with read_transaction(engine) as connection:
             return contacts.get_contact(connection, contact)
 
-    @routes.post("/contacts/{contact}/remove", status_code=204)
-    def remove(contact: ContactId) -> Response:
+    @routes.post("/contacts/{contact}/remove", status_code=204, response_class=Response)
+    def remove(contact: ContactId) -> None:
         """Remove somebody who has left the customer. Tickets and emails stay, with their names; to forget the
         person, erase the contact."""
         with write_transaction(engine) as connection:
             contacts.remove_contact(connection, contact, clock)
-        return Response(status_code=204)
 
     @routes.delete("/contacts/{contact}")
     def erase(contact: ContactId) -> ErasedContact:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from sqlalchemy import Connection, Row, insert, select, update
@@ -14,9 +14,8 @@ from garant.client.support.contacts import ContactOutcome, ImportedContacts
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import PENDING, addresses, contacts, notifications
 from shared.database import Clock, lock_name
+from shared.database.long_lists import in_parts, select_in
 from shared.requests.support.contacts import ImportContacts, ImportedContact
-
-_MAX_IN_QUERY = 500
 
 
 def import_contacts(connection: Connection, body: ImportContacts, clock: Clock) -> ImportedContacts:
@@ -30,19 +29,11 @@ def import_contacts(connection: Connection, body: ImportContacts, clock: Clock) 
     return result
 
 
-def _in_parts(values: set[str]) -> Iterator[list[str]]:
-    ordered = sorted(values)
-    return (ordered[start : start + _MAX_IN_QUERY] for start in range(0, len(ordered), _MAX_IN_QUERY))
-
-
 def _find_owners(connection: Connection, wanted: Sequence[ImportedContact]) -> dict[str, Row[Any]]:
     """The contact who has each address, or had it until being removed."""
     query = select(addresses.c.address, contacts).join_from(addresses, contacts)
-    return {
-        row.address: row
-        for part in _in_parts({one.address for one in wanted})
-        for row in connection.execute(query.where(addresses.c.address.in_(part)))
-    }
+    rows = select_in(connection, query, addresses.c.address, {one.address for one in wanted})
+    return {row.address: row for row in rows}
 
 
 def _compare(
@@ -50,17 +41,13 @@ def _compare(
 ) -> ImportedContacts:
     waiting, others = defaultdict[str, list[str]](list), defaultdict[str, int](int)
     named, n = {row.contact for row in owners.values()}, notifications.c
-    for part in _in_parts({one.account for one in wanted}):
-        for_customers = n.account.in_(part), n.state.in_(PENDING), n.kind.in_(("quota", "terms"))
-        for account, kind in connection.execute(
-            select(n.account, n.kind).where(*for_customers).order_by(n.kind)
-        ):
-            waiting[account].append(kind)
-        present = select(contacts.c.account, contacts.c.contact).where(
-            contacts.c.account.in_(part), IS_CONTACT
-        )
-        for account, contact in connection.execute(present):
-            others[account] += contact not in named
+    accounts = {one.account for one in wanted}
+    pending = select(n.account, n.kind).where(n.state.in_(PENDING), n.kind.in_(("quota", "terms")))
+    for account, kind in select_in(connection, pending.order_by(n.kind), n.account, accounts):
+        waiting[account].append(kind)
+    present = select(contacts.c.account, contacts.c.contact).where(IS_CONTACT)
+    for account, contact in select_in(connection, present, contacts.c.account, accounts):
+        others[account] += contact not in named
     first_account, outcomes = dict[str, str](), list[ContactOutcome]()
     for one in wanted:
         owner, kinds = owners.get(one.address), list[str]()
@@ -96,7 +83,7 @@ def _store(
             row["name"] = row["name"] or one.name
     if not new:
         return
-    for part in _in_parts(new.keys() & owners.keys()):
+    for part in in_parts(new.keys() & owners.keys()):
         connection.execute(addresses.delete().where(addresses.c.address.in_(part)))
     connection.execute(insert(contacts), list(new.values()))
     rows = [{"address": address, "contact": row["contact"], "place": 0} for address, row in new.items()]

@@ -40,12 +40,11 @@ def help_desk_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
             rows = list_organizations(connection, page.after, page.limit + 1)
         return cut(rows, page, lambda row: row.organization)
 
-    @routes.put("/organizations/{organization}", status_code=204)
-    def match(organization: AnyId, body: OrganizationMatch) -> Response:
+    @routes.put("/organizations/{organization}", status_code=204, response_class=Response)
+    def match(organization: AnyId, body: OrganizationMatch) -> None:
         """Match an organization to an account. Its tickets move there, except those of contacts and those
         that staff have moved."""
         with write_transaction(engine) as connection:
             match_organization(connection, settings, organization, body.account, clock)
-        return Response(status_code=204)
 
     return routes

@@ -15,7 +15,7 @@ from services.support.tables import desk_tickets, organizations, subscriptions, 
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import reassign_ticket
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
-from services.support.tickets.ticket_events import get_ticket, lock_current_ticket
+from services.support.tickets.ticket_events import get_ticket, lock_current_ticket, update_ticket
 from shared.database import Clock, lock_name, upsert
 
 _ACCOUNT = func.coalesce(organizations.c.account, organizations.c.preset)
@@ -108,7 +108,7 @@ def move_to_account(
     person, new_id = contact.contact if contact else None, find_ticket_id(connection, own_id)
     reassign_ticket(connection, settings, row.ticket, account, None, person, clock, new_id)
     # The withdrawn ticket has no contact, so erasing the requester would leave its subject behind.
-    connection.execute(update(tickets).filter_by(ticket=row.ticket).values(subject=None))
+    update_ticket(connection, row.ticket, subject=None)
     index_ticket(connection, row.ticket)
     link = update(desk_tickets).filter_by(ticket=own_id)
     connection.execute(link.values(matched_account=None if contact else account))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from msgspec.structs import replace
-from sqlalchemy import Connection, Row, func, update
+from sqlalchemy import ColumnElement, Connection, Row, func, update
 
 from garant.client.author import current_author
 from garant.client.support.contacts import Contact
@@ -113,8 +113,7 @@ def discard_email(connection: Connection, message: int, reason: str, clock: Cloc
         raise InvalidRequest(
             f"email {message} is {row.state}, not in quarantine; there is nothing to discard"
         )
-    discarded = {"state": "discarded", "reason": reason, **_decision(clock)}
-    connection.execute(update(messages).where(messages.c.message == message).values(**discarded))
+    _record_decision(connection, messages.c.message == message, clock, state="discarded", reason=reason)
 
 
 def discard_sender(connection: Connection, sender: str, reason: str, clock: Clock) -> int:
@@ -122,13 +121,15 @@ def discard_sender(connection: Connection, sender: str, reason: str, clock: Cloc
     lock_inbox(connection)
     c = messages.c
     theirs = (c.state == "quarantined") & (func.lower(c.sender) == sender.lower())
-    discarded = {"state": "discarded", "reason": reason, **_decision(clock)}
-    return connection.execute(update(messages).where(theirs).values(**discarded)).rowcount
+    return _record_decision(connection, theirs, clock, state="discarded", reason=reason)
 
 
-def _decision(clock: Clock) -> dict[str, object]:
-    """When staff decided about an email, and who."""
-    return {"decided_at": clock(), "decided_by": current_author()}
+def _record_decision(
+    connection: Connection, which: ColumnElement[bool], clock: Clock, **values: object
+) -> int:
+    """Store what staff decided about the emails `which`, with when and who; returns how many there are."""
+    decided = update(messages).where(which).values(decided_at=clock(), decided_by=current_author(), **values)
+    return connection.execute(decided).rowcount
 
 
 def split_email(
@@ -272,16 +273,8 @@ def _mark_released(
     *,
     is_note: bool,
 ) -> None:
-    released = {
-        "state": "released",
-        "reason": reason,
-        "ticket": ticket,
-        "contact": contact,
-        "is_note": is_note,
-    }
-    connection.execute(
-        update(messages).where(messages.c.message == row.message).values(**released, **_decision(clock))
-    )
+    outcome = {"reason": reason, "ticket": ticket, "contact": contact, "is_note": is_note}
+    _record_decision(connection, messages.c.message == row.message, clock, state="released", **outcome)
     if ticket is not None:
         index_ticket(connection, ticket)
         if row.message_id is not None:

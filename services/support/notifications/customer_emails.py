@@ -18,7 +18,7 @@ from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale
-from services.support.email.writing.write_email import write_email
+from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
@@ -131,16 +131,28 @@ def _queue(
     """Whether the email is new, and can be sent to that address."""
     id = f"{purpose}/{key}/{make_id(contact.contact)}"
     settings = apply_profile(connection, settings)
-    about_us = {"vendor": settings.vendor, "product": settings.product, "support_address": settings.address}
-    rendered = render_email(
-        purpose,
-        contact.language,
-        {"name": contact.name, "portal_url": settings.portal_url, **about_us, **values},
-    )
     to = Recipient(contact.addresses[0], contact.name, contact.language, contact.contact)
+    return bool(
+        queue_notice(connection, settings, id, purpose, to, values, now, files, account=contact.account)
+    )
+
+
+def queue_notice(
+    connection: Connection,
+    settings: SupportSettings,
+    id: str,
+    purpose: str,
+    to: Recipient,
+    values: Mapping[str, Any],
+    now: int,
+    files: tuple[AttachedFile, ...],
+    **about: str,
+) -> bool | None:
+    """Queues the email of the template `purpose`. Returns whether it is new; None for an invalid address."""
+    rendered = render_email(purpose, to.language, {"name": to.name, **vendor_values(settings), **values})
     email = write_email(settings, purpose, id, to, rendered, now, attachments=files)
     try:
-        return queue_email(connection, id, purpose, email, contact=contact.contact, account=contact.account)
+        return queue_email(connection, id, purpose, email, contact=to.contact, **about)
     except (InvalidAddress, HeaderInjection) as error:
-        log.error("notification.invalid_address", email=id, contact=contact.contact, error=str(error))
-        return False
+        log.error("notification.invalid_address", email=id, contact=to.contact, error=str(error))
+        return None

@@ -13,7 +13,7 @@ from garant.client.support.notifications import InvoiceEmailDelivery, InvoiceEma
 from services.support.email.sending.outbox import UNDELIVERED, get_email, queue_email
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_email
-from services.support.email.writing.write_email import write_email
+from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
@@ -31,16 +31,8 @@ def queue_invoice_email(
     key = invoice.number if invoice.resent_at is None else f"{invoice.number}/{invoice.resent_at}"
     id = f"{invoice.kind}/{key}"
     settings = apply_profile(connection, settings)
-    rendered = render_email(
-        invoice.kind,
-        invoice.language,
-        {
-            "vendor": settings.vendor,
-            "product": settings.product,
-            "support_address": settings.address,
-            **invoice.model_dump(include={"number", "total", "due_on", "credited"}),
-        },
-    )
+    values = invoice.model_dump(include={"number", "total", "due_on", "credited"})
+    rendered = render_email(invoice.kind, invoice.language, vendor_values(settings) | values)
     contact = invoice_recipient(invoice.account)
     email = write_email(
         settings,

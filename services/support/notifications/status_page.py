@@ -87,19 +87,9 @@ def write_status_email(settings: SupportSettings, notification: StatusNotificati
     over https one click is enough (RFC 8058)."""
     about, unsubscribe_url = notification.about, notification.unsubscribe_url
     purpose = f"status-{about.kind}"
-    rendered = render_email(
-        purpose,
-        notification.language,
-        {
-            "vendor": notification.vendor,
-            "product": notification.product,
-            "zone": notification.zone,
-            "page_url": notification.page_url,
-            "unsubscribe_url": unsubscribe_url,
-            **_values(about, notification.language, notification.zone),
-        },
-        MAX_TEXT_LENGTH,
-    )
+    values = notification.model_dump(include={"vendor", "product", "zone", "page_url", "unsubscribe_url"})
+    values |= _values(about, notification.language, notification.zone)
+    rendered = render_email(purpose, notification.language, values, MAX_TEXT_LENGTH)
     headers = list(AUTOMATIC_HEADERS)
     if unsubscribe_url:
         headers.append(("List-Unsubscribe", f"<{unsubscribe_url}>"))

@@ -12,16 +12,12 @@ from sqlalchemy import Connection, Engine, Row, select
 
 from garant import events
 from garant.client.support.contacts import Recipient
-from garant.email_address import InvalidAddress
 from garant.events.codec import decode_emitted_event
 from garant.time import MINUTE, SECOND, Instant
 from services.support import metrics
 from services.support.contacts.contacts import list_notified_contacts
-from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.compose_email import HeaderInjection
-from services.support.email.writing.render_email import render_email
-from services.support.email.writing.write_email import write_email
 from services.support.installation.profile.store import apply_profile
+from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import TermsUnknown, find_notice
@@ -216,23 +212,8 @@ def _write_email(
 ) -> bool:
     """Queue the email to one person. Returns False if none can be sent to that address."""
     id = f"{row.notification}/{make_id(to.contact or 'staff:' + to.address)}"
-    rendered = render_email(
-        row.kind,
-        to.language,
-        {
-            "name": to.name,
-            "vendor": settings.vendor,
-            "product": settings.product,
-            "terms_url": settings.terms_url,
-            "support_address": settings.address,
-            **values(to.language),
-        },
+    about = {"account": row.account, "notification": row.notification}
+    return (
+        queue_notice(connection, settings, id, row.kind, to, values(to.language), now, (), **about)
+        is not None
     )
-    email = write_email(settings, row.kind, id, to, rendered, now)
-    about = {"contact": to.contact, "account": row.account, "notification": row.notification}
-    try:
-        queue_email(connection, id, row.kind, email, **about)
-    except (InvalidAddress, HeaderInjection) as error:
-        log.error("notification.invalid_address", email=id, contact=to.contact, error=str(error))
-        return False
-    return True

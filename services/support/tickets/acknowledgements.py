@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import Connection, Row, func, select, update
+from sqlalchemy import Connection, Row, func, select
 
 from garant.client.support.contacts import Recipient
 from garant.time import HOUR
@@ -19,11 +19,12 @@ from services.support.installation.profile.store import apply_profile
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
-from services.support.tables import outgoing_emails, tickets
+from services.support.tables import outgoing_emails
 from services.support.tickets.people.participant_choices import address_digest
 from services.support.tickets.people.participants import read_participants
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
+from services.support.tickets.ticket_events import update_ticket
 from shared.clock import Clock
 
 _PURPOSES = ("acknowledgement", "uncovered")
@@ -40,7 +41,7 @@ def acknowledge_ticket(
     arrived. One address gets at most `acknowledgements_per_hour`."""
     if ticket.acknowledged:
         return "unwanted"
-    connection.execute(update(tickets).where(tickets.c.ticket == ticket.ticket).values(acknowledged=True))
+    update_ticket(connection, ticket.ticket, acknowledged=True)
     if ticket.responded_at is not None or ticket.status == "withdrawn":
         return "unwanted"
     people = read_participants(connection, settings, ticket)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import Connection, Row, select, update
+from sqlalchemy import Connection, Row, select
 
 from garant import events
 from services.support.metrics import AcknowledgementResult
@@ -12,6 +12,7 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
+from services.support.tickets.ticket_events import update_ticket
 from shared.database import Clock
 
 ResolutionEvent = (
@@ -62,8 +63,7 @@ def apply_deadline_event(
     is_dropped = ticket.without_support and not is_about_resolution(event)
     if is_dropped and not isinstance(event, events.ResponseDue | events.TicketUncovered):
         return None  # it is about a deadline that was dropped
-    values = _ticket_values(event, ticket)
-    connection.execute(update(tickets).where(tickets.c.ticket == event.ticket).values(**values))
+    update_ticket(connection, event.ticket, **_ticket_values(event, ticket))
     match event:
         case events.ResponseDue(severity=ticket.severity) if not ticket.acknowledged:
             return acknowledge_ticket(connection, settings, ticket, event.due_at, clock)
@@ -79,7 +79,7 @@ def drop_deadline(
 ) -> AcknowledgementResult | None:
     """Note that no response time is promised to a ticket, and acknowledge it without one. Returns None where
     it was acknowledged before."""
-    connection.execute(update(tickets).filter_by(ticket=ticket).values(_WITHOUT_SUPPORT))
+    update_ticket(connection, ticket, **_WITHOUT_SUPPORT)
     row = connection.execute(select(tickets).filter_by(ticket=ticket)).one()
     return None if row.acknowledged else acknowledge_ticket(connection, settings, row, None, clock)
 

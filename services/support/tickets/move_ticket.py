@@ -18,14 +18,7 @@ from services.support.contacts.contacts import list_contacts
 from services.support.email.reading.severity import SEVERITIES
 from services.support.settings import SupportSettings
 from services.support.subscriptions.plans import closing_time_matters
-from services.support.tables import (
-    messages,
-    notes,
-    outgoing_emails,
-    ticket_events,
-    ticket_message_ids,
-    tickets,
-)
+from services.support.tables import messages, notes, outgoing_emails, ticket_events, ticket_message_ids
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices, remove_people
 from services.support.tickets.people.participants import Participants, read_participants
@@ -41,6 +34,7 @@ from services.support.tickets.ticket_events import (
     open_ticket,
     opening_email,
     record_event,
+    update_ticket,
 )
 from shared.clock import Clock
 
@@ -107,11 +101,7 @@ def reassign_ticket(
         closed_at = Instant(old.closed_at) if in_help_desk or closing_time_matters(connection) else now
         record_event(connection, events.TicketClosed(account, new, closed_at), clock)
     kept = ("waiting_for_customer", *_ASSIGNMENT)
-    connection.execute(
-        update(tickets)
-        .where(tickets.c.ticket == new)
-        .values(**{column: getattr(old, column) for column in kept})
-    )
+    update_ticket(connection, new, **{column: getattr(old, column) for column in kept})
     return new, True
 
 
@@ -163,7 +153,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
         values["contact"] = goes.contact
     if stays.assignee is None:
         values |= {column: getattr(goes, column) for column in _ASSIGNMENT}
-    connection.execute(update(tickets).where(tickets.c.ticket == stays.ticket).values(**values))
+    update_ticket(connection, stays.ticket, **values)
     return stays.ticket, True
 
 
@@ -267,7 +257,7 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
     its_messages = update(messages).where(messages.c.ticket == old.ticket)
     connection.execute(its_messages.where(messages.c.contact.is_(None)).values(contact=contact))
     connection.execute(its_messages.values(ticket=new))
-    connection.execute(update(tickets).where(tickets.c.ticket == old.ticket).values(moved_to=new))
+    update_ticket(connection, old.ticket, moved_to=new)
     for table in (ticket_message_ids, notes, outgoing_emails):
         connection.execute(update(table).where(table.c.ticket == old.ticket).values(ticket=new))
     copy_choices(connection, old.ticket, new)

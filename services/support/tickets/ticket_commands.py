@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from sqlalchemy import Connection, Row, select, update
+from sqlalchemy import Connection, Row, select
 
 from garant import events
 from garant.client.author import current_author
 from garant.errors import InvalidRequest
 from garant.time import Instant
-from services.support.tables import outgoing_emails, staff, tickets, work_entries
+from services.support.tables import outgoing_emails, staff, work_entries
 from services.support.tickets.ticket_events import (
     event_with_key,
     lock_ticket,
     note_customer_message,
     record_event,
+    update_ticket,
 )
 from shared.clock import Clock
 
@@ -43,8 +44,7 @@ def assign_ticket(connection: Connection, ticket: str, assignee: str | None, clo
     """Note who takes care of the ticket (a staff id; None: nobody yet); returns whether that is a change."""
     if lock_ticket(connection, ticket).assignee == assignee:
         return False
-    assigned = {"assignee": assignee, "assigned_at": clock(), "assigned_by": current_author()}
-    connection.execute(update(tickets).where(tickets.c.ticket == ticket).values(**assigned))
+    update_ticket(connection, ticket, assignee=assignee, assigned_at=clock(), assigned_by=current_author())
     return True
 
 

@@ -146,7 +146,7 @@ def opening_note(ticket: str) -> str:
 
 def note_customer_message(connection: Connection, ticket: str) -> None:
     """The ticket waits for us again: the customer wrote, or staff have more to do."""
-    _update(connection, ticket, waiting_for_customer=False)
+    update_ticket(connection, ticket, waiting_for_customer=False)
 
 
 def email_origin(number: int) -> str:
@@ -205,32 +205,32 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
         case events.SeverityChanged():
             if ticket.severity == event.severity:
                 return False
-            _update(connection, event.ticket, severity=event.severity)
+            update_ticket(connection, event.ticket, severity=event.severity)
         case events.TicketClassified():
             if ticket.kind == event.kind:
                 return False
-            _update(connection, event.ticket, kind=event.kind)
+            update_ticket(connection, event.ticket, kind=event.kind)
         case events.FirstResponseSent():
-            _update(connection, event.ticket, waiting_for_customer=True)
+            update_ticket(connection, event.ticket, waiting_for_customer=True)
             if ticket.responded_at is not None and ticket.responded_at <= event.at:
                 return False  # of several responses the earliest counts
-            _update(connection, event.ticket, responded_at=event.at)
+            update_ticket(connection, event.ticket, responded_at=event.at)
         case events.WorkLogged() | events.WorkCorrected():
             return _apply_work(connection, event)
         case events.TicketClosed():
             if ticket.status != "open":
                 return False
-            _update(connection, event.ticket, status="closed", closed_at=event.at)
+            update_ticket(connection, event.ticket, status="closed", closed_at=event.at)
         case events.TicketReopened():
             if ticket.status == "withdrawn":
                 raise InvalidRequest(f"ticket {event.ticket} was withdrawn; open a new one")
             if ticket.status == "open":
                 return False
-            _update(connection, event.ticket, status="open", waiting_for_customer=False)
+            update_ticket(connection, event.ticket, status="open", waiting_for_customer=False)
         case events.TicketWithdrawn():
             if ticket.status == "withdrawn":
                 return False
-            _update(connection, event.ticket, status="withdrawn")
+            update_ticket(connection, event.ticket, status="withdrawn")
     return True
 
 
@@ -243,24 +243,22 @@ def _apply_work(connection: Connection, event: events.WorkLogged | events.WorkCo
     ).one_or_none()
     if known == (event.minutes, event.at):
         return False
+    work = {"minutes": event.minutes, "at": event.at}
     if isinstance(event, events.WorkCorrected):
         if known is None:
             raise NotFound(f"no entry {event.entry} on ticket {event.ticket}; log it first")
-        connection.execute(update(work_entries).where(its_entry).values(minutes=event.minutes, at=event.at))
+        connection.execute(update(work_entries).where(its_entry).values(work))
         return True
     if known is not None:
         raise Conflict(
             f"entry {event.entry} of ticket {event.ticket} already exists with different content; correct it"
         )
-    connection.execute(
-        insert(work_entries).values(
-            ticket=event.ticket, entry=event.entry, minutes=event.minutes, at=event.at
-        )
-    )
+    connection.execute(insert(work_entries).values(ticket=event.ticket, entry=event.entry, **work))
     return True
 
 
-def _update(connection: Connection, ticket: str, **values: object) -> None:
+def update_ticket(connection: Connection, ticket: str, **values: object) -> None:
+    """Change columns of the ticket's row, without an event."""
     connection.execute(update(tickets).where(tickets.c.ticket == ticket).values(**values))
 
 

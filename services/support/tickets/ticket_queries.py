@@ -6,16 +6,16 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, select
 
-from garant.client.support.contacts import RemainingQuota
 from garant.client.support.tickets import ResolutionStatus, SlaStatus, Ticket, TicketDetails
 from services.support.email.reading.received_emails import with_files
 from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
 from services.support.settings import SupportSettings
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
-from services.support.tables import messages, outbox, outgoing_emails, ticket_events, work_entries
+from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
 from services.support.tickets.people.participants import read_participants
+from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.viewers import list_viewers
 
@@ -31,11 +31,6 @@ def read_ticket_details(
     """The ticket with its work, events and emails, each in order. Raises NotFound."""
     row = get_ticket(connection, ticket)
     people = read_participants(connection, settings, row)
-    work = (
-        select(work_entries)
-        .where(work_entries.c.ticket == ticket)
-        .order_by(work_entries.c.at, work_entries.c.entry)
-    )
     events = (
         select(ticket_events, outbox.c.sent_at.label("published_at"))
         .join(outbox)
@@ -48,13 +43,15 @@ def read_ticket_details(
         .order_by(messages.c.received_at, messages.c.message)
     )
     written = read_emails(connection, outgoing_emails.c.ticket == ticket)
+    whose = {"account": row.account, "subscription": row.subscription}
+    quotas = [] if row.subscription is None else list_remaining_quotas(connection, now, **whose)
     values = {
         **_ticket_values(row, now),
         "recipient": people.recipient,
         "others": people.others if people.recipient else [],
         "copies_to": people.copies if people.recipient else [],
-        "quota": next(iter(_list_quotas(connection, row, now)), None),
-        "work": connection.execute(work).all(),
+        "quota": quotas[0] if quotas else None,
+        "work": list(list_work(connection, ticket).values()),
         "events": connection.execute(events).all(),
         "messages": [with_files(connection, email) for email in connection.execute(received).all()],
         "emails": [with_text(email) for email in written],
@@ -62,12 +59,6 @@ def read_ticket_details(
         "viewers": list_viewers(connection, ticket, now),
     }
     return TicketDetails.model_validate(values, from_attributes=True)
-
-
-def _list_quotas(connection: Connection, row: Row[Any], now: int) -> list[RemainingQuota]:
-    if row.subscription is None:
-        return []
-    return list_remaining_quotas(connection, now, account=row.account, subscription=row.subscription)
 
 
 def ticket_at(row: Row[Any], now: int) -> Ticket:

@@ -129,13 +129,7 @@ def _count(
 def _unclassified_work(connection: Connection) -> Sequence[Any]:
     """A row for each ticket with such work, the most minutes first. Work without a quota is left out."""
     minutes = func.sum(work_entries.c.minutes).label("minutes")
-    columns = (
-        tickets.c.ticket,
-        tickets.c.account,
-        tickets.c.subject,
-        tickets.c.status,
-        tickets.c.subscription,
-    )
+    columns = tickets.c["ticket", "account", "subject", "status", "subscription"]
     first, last = func.min(work_entries.c.at).label("first"), func.max(work_entries.c.at).label("last")
     rows = connection.execute(
         select(*columns, minutes, first, last)

@@ -41,3 +41,9 @@ def write_email(
         headers=headers,
         attachments=attachments,
     )
+
+
+def vendor_values(settings: SupportSettings) -> dict[str, str]:
+    """What templates say of the vendor."""
+    values = settings.model_dump(include={"vendor", "product", "terms_url", "portal_url"})
+    return values | {"support_address": settings.address}

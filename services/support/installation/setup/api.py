@@ -43,11 +43,10 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             over_budget=over_budget,
         )
 
-    @routes.put("/skipped/{step}", status_code=204)
-    def skip(step: SkippableStep) -> Response:
+    @routes.put("/skipped/{step}", status_code=204, response_class=Response)
+    def skip(step: SkippableStep) -> None:
         """Take a step off everybody's Today. It changes nothing else."""
         with write_transaction(engine) as connection:
             insert_missing(connection, skipped_steps, [{"step": step, "skipped_at": clock()}])
-        return Response(status_code=204)
 
     return routes

@@ -50,13 +50,12 @@ def staff_routes(engine: Engine) -> APIRouter:
             )
             return find_staff(connection, person=person)[0]
 
-    @routes.delete("/{person:path}", status_code=204)
-    def erase(person: StaffPath) -> Response:
+    @routes.delete("/{person:path}", status_code=204, response_class=Response)
+    def erase(person: StaffPath) -> None:
         """Forget the name of somebody who has left. What they did keeps their id."""
         with write_transaction(engine) as connection:
             for table in (staff, staff_links, staff_sessions):
                 connection.execute(delete(table).filter_by(person=person))
-        return Response(status_code=204)
 
     return routes
 

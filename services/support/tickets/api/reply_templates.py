@@ -40,12 +40,11 @@ def reply_template_routes(engine: Engine) -> APIRouter:
             connection.execute(insert(reply_templates), rows)
         return ReplyTemplate(template=template, texts=body.texts)
 
-    @routes.delete("/{template}", status_code=204)
-    def remove(template: TemplateId) -> Response:
+    @routes.delete("/{template}", status_code=204, response_class=Response)
+    def remove(template: TemplateId) -> None:
         """Delete the template in all languages."""
         with write_transaction(engine) as connection:
             _delete_template(connection, template)
-        return Response(status_code=204)
 
     return routes
 

@@ -43,23 +43,7 @@ from services.support.tickets.ticket_events import (
 from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
 from services.support.tickets.viewers import list_viewers, report_viewer
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.requests.support.tickets import (
-    AddNote,
-    AssignTicket,
-    ChangeSeverity,
-    ChangeTicket,
-    ChooseParticipant,
-    ClassifyTicket,
-    CorrectWork,
-    LogWork,
-    MergeTickets,
-    NewAttachment,
-    OpenTicket,
-    ReassignTicket,
-    ReportViewer,
-    Respond,
-    TicketFilter,
-)
+from shared.requests.support import tickets as bodies
 from shared.web.api import IdempotencyKey
 
 TicketId = Annotated[str, Path(pattern=ID)]
@@ -105,14 +89,14 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             event = make_event(row.account, row.ticket, clock() if at is None else Instant(at))
             return answer(connection, row.ticket, response, record_event(connection, event, clock, key))
 
-    def read_files(attachments: Sequence[NewAttachment]) -> tuple[AttachedFile, ...]:
+    def read_files(attachments: Sequence[bodies.NewAttachment]) -> tuple[AttachedFile, ...]:
         size, most = sum(len(one.content) for one in attachments), settings.max_attachment_bytes
         if size > most:
             raise InvalidRequest(f"the attachments total {size:,} bytes; the limit is {most:,}")
         return tuple(AttachedFile(one.name, one.content) for one in attachments)
 
     @routes.get("")
-    def list_all(wanted: Annotated[TicketFilter, Query()]) -> list[Ticket]:
+    def list_all(wanted: Annotated[bodies.TicketFilter, Query()]) -> list[Ticket]:
         """The tickets that match everything given, the newest received first. For the next page give the last
         one as `before`."""
         with read_transaction(engine) as connection:
@@ -125,7 +109,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return read_ticket_details(connection, settings, ticket, clock())
 
     @routes.post("", status_code=201)
-    def open_(body: OpenTicket, response: Response, key: IdempotencyKey = None) -> Ticket:
+    def open_(body: bodies.OpenTicket, response: Response, key: IdempotencyKey = None) -> Ticket:
         """Open a ticket. The time for the first response runs from `received_at`."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
@@ -153,7 +137,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/response", status_code=201)
-    def respond(ticket: TicketId, body: Respond, response: Response, key: IdempotencyKey = None) -> Ticket:
+    def respond(
+        ticket: TicketId, body: bodies.Respond, response: Response, key: IdempotencyKey = None
+    ) -> Ticket:
         """Record a response by a person; with a text it is emailed, too. Of several responses the earliest
         counts. The same text goes out once, or once for each key."""
         files = read_files(body.attachments)
@@ -172,7 +158,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/participants")
-    def choose(ticket: TicketId, body: ChooseParticipant) -> TicketDetails:
+    def choose(ticket: TicketId, body: bodies.ChooseParticipant) -> TicketDetails:
         """Stop or start sending replies to somebody in the ticket. Later emails don't change that."""
         with write_transaction(engine) as connection:
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
@@ -181,7 +167,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/kind", status_code=201)
     def classify(
-        ticket: TicketId, body: ClassifyTicket, response: Response, key: IdempotencyKey = None
+        ticket: TicketId, body: bodies.ClassifyTicket, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
         """Set the kind of ticket. It applies to all work on the ticket."""
         return record(
@@ -190,7 +176,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/severity", status_code=201)
     def change_severity(
-        ticket: TicketId, body: ChangeSeverity, response: Response, key: IdempotencyKey = None
+        ticket: TicketId, body: bodies.ChangeSeverity, response: Response, key: IdempotencyKey = None
     ) -> Ticket:
         """Change the severity."""
         return record(
@@ -198,7 +184,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         )
 
     @routes.post("/{ticket}/assign", status_code=201)
-    def assign(ticket: TicketId, body: ReassignTicket, response: Response) -> Ticket:
+    def assign(ticket: TicketId, body: bodies.ReassignTicket, response: Response) -> Ticket:
         """Give the ticket to the account that it belongs to. As events keep their account, a new ticket is
         opened for that account, received when this one was, and this one is withdrawn. Answers with the new
         ticket."""
@@ -209,7 +195,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, new_ticket, response, is_new)
 
     @routes.post("/{ticket}/merge", status_code=201)
-    def merge(ticket: TicketId, body: MergeTickets, response: Response) -> Ticket:
+    def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> Ticket:
         """Make one ticket of two. The one whose first response is due first stays, or else the older one; the
         other is withdrawn, and its emails, notes and work move. Answers with the one that stays."""
         with write_transaction(engine) as connection:
@@ -217,7 +203,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, stays, response, is_new)
 
     @routes.post("/{ticket}/assignee", status_code=201)
-    def assign_to_person(ticket: TicketId, body: AssignTicket, response: Response) -> Ticket:
+    def assign_to_person(ticket: TicketId, body: bodies.AssignTicket, response: Response) -> Ticket:
         """Say who takes care of the ticket. They get an email, unless they take it themselves."""
         with write_transaction(engine) as connection:
             lock_name(connection, "contacts")  # before the ticket's lock, as erasing takes them
@@ -227,7 +213,9 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/notes", status_code=201)
-    def note(ticket: TicketId, body: AddNote, response: Response, key: IdempotencyKey = None) -> Ticket:
+    def note(
+        ticket: TicketId, body: bodies.AddNote, response: Response, key: IdempotencyKey = None
+    ) -> Ticket:
         """Write something down about the ticket. No customer sees it, and it is no response."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
@@ -237,7 +225,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/viewers", status_code=201)
-    def report(ticket: TicketId, body: ReportViewer, response: Response) -> list[Viewer]:
+    def report(ticket: TicketId, body: bodies.ReportViewer, response: Response) -> list[Viewer]:
         """Say that somebody (the header Garant-Author) looks at the ticket, again every 5 seconds. Answers
         with everybody who does."""
         person = current_author()
@@ -251,7 +239,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/work", status_code=201)
     def log_work(
-        ticket: TicketId, body: LogWork, response: Response, key: IdempotencyKey = None
+        ticket: TicketId, body: bodies.LogWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
         """Log time spent on a ticket. Without an entry or a key each call is work of its own."""
         with write_transaction(engine) as connection:
@@ -263,7 +251,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/work/corrections", status_code=201)
     def correct_work(
-        ticket: TicketId, body: CorrectWork, response: Response, key: IdempotencyKey = None
+        ticket: TicketId, body: bodies.CorrectWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
         """Replace minutes and date of an entry. To take it back, correct it to 0 minutes."""
         with write_transaction(engine) as connection:
@@ -278,7 +266,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def change_status(
         ticket: TicketId,
         change: StatusChange,
-        body: ChangeTicket,
+        body: bodies.ChangeTicket,
         response: Response,
         key: IdempotencyKey = None,
     ) -> Ticket:

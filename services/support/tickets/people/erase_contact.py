@@ -12,9 +12,8 @@ Emails in the mailbox itself, and backups, are not ours to change.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from hashlib import sha256
-from typing import Any
 
 import structlog
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
@@ -41,6 +40,7 @@ from services.support.tickets.people.participant_choices import remove_people
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import email_origin, follow_move
 from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database.long_lists import in_parts, select_in
 
 log = structlog.get_logger()
 
@@ -168,13 +168,9 @@ def _list_mentioned(connection: Connection, contact: str, found: Iterable[int]) 
     ones."""
     c = messages.c
     earlier = connection.execute(select(contacts.c.mentioned).where(contacts.c.contact == contact)).scalar()
-    return [
-        number
-        for some in _batches({*found, *map(int, (earlier or "").split())})
-        for number in connection.execute(
-            select(c.message).where(c.message.in_(some), c.text.is_not(None)).order_by(c.message)
-        ).scalars()
-    ]
+    numbers = {*found, *map(int, (earlier or "").split())}
+    query = select(c.message).where(c.text.is_not(None)).order_by(c.message)
+    return [row.message for row in select_in(connection, query, c.message, numbers)]
 
 
 def _tickets_and_messages(
@@ -184,38 +180,25 @@ def _tickets_and_messages(
     c = messages.c
     from_person = or_(c.contact == contact, func.lower(c.sender).in_(its_addresses))
     its_messages = set(connection.execute(select(c.message).where(from_person)).scalars())
-    its_tickets = set(
-        connection.execute(select(tickets.c.ticket).where(tickets.c.contact == contact)).scalars()
-    )
-    for numbers in _batches(its_messages):
-        opened = tickets.c.origin.in_([email_origin(number) for number in numbers])
-        whose = or_(tickets.c.contact.is_(None), tickets.c.contact == contact)
-        its_tickets |= set(connection.execute(select(tickets.c.ticket).where(opened, whose)).scalars())
-    return its_tickets, its_messages
+    t = tickets.c
+    its_tickets = set(connection.scalars(select(t.ticket).where(t.contact == contact)))
+    of_nobody = select(t.ticket).where(t.contact.is_(None))
+    opened = select_in(connection, of_nobody, t.origin, map(email_origin, its_messages))
+    return its_tickets | {row.ticket for row in opened}, its_messages
 
 
 def _messages_of_nobody(connection: Connection, threads: Iterable[str]) -> dict[int, str]:
     """The emails in tickets that no contact wrote, with their state: staff did, or somebody unknown."""
     c = messages.c
-    return {
-        row.message: row.state
-        for some in _batches(threads)
-        for row in connection.execute(
-            select(c.message, c.state).where(c.ticket.in_(some), c.contact.is_(None))
-        )
-    }
+    query = select(c.message, c.state).where(c.contact.is_(None))
+    return {row.message: row.state for row in select_in(connection, query, c.ticket, threads)}
 
 
 def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
     """The tickets that emails belong to."""
     c = messages.c
-    return {
-        ticket
-        for some in _batches(numbers)
-        for ticket in connection.execute(
-            select(c.ticket).where(c.message.in_(some), c.ticket.is_not(None))
-        ).scalars()
-    }
+    query = select(c.ticket).where(c.ticket.is_not(None))
+    return {row.ticket for row in select_in(connection, query, c.message, numbers)}
 
 
 def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
@@ -225,7 +208,7 @@ def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
     is_empty = and_(c.reason == ERASED, *(column.is_(None) for column in columns))
     emptied = dict.fromkeys(columns) | {c.reason: ERASED}
     count = 0
-    for some in _batches(numbers):
+    for some in in_parts(numbers):
         connection.execute(update(raw_messages).where(raw_messages.c.message.in_(some)).values(data=None))
         statement = update(messages).where(c.message.in_(some), ~is_empty).values(emptied)
         count += connection.execute(statement).rowcount
@@ -233,7 +216,7 @@ def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
 
 
 def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
-    for some in _batches(threads):
+    for some in in_parts(threads):
         its_notes = select(notes.c.note).where(notes.c.ticket.in_(some))
         connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(its_notes)))
         connection.execute(update(notes).where(notes.c.ticket.in_(some)).values(text=None))
@@ -241,11 +224,8 @@ def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
 
 def _accounts_with_subjects(connection: Connection, its_tickets: Iterable[str]) -> set[str]:
     c = tickets.c
-    return {
-        account
-        for some in _batches(its_tickets)
-        for account in connection.scalars(select(c.account).where(c.ticket.in_(some), c.subject.is_not(None)))
-    }
+    query = select(c.account).where(c.subject.is_not(None))
+    return {row.account for row in select_in(connection, query, c.ticket, its_tickets)}
 
 
 def _empty_subjects(connection: Connection, its_tickets: Iterable[str]) -> int:
@@ -255,7 +235,7 @@ def _empty_subjects(connection: Connection, its_tickets: Iterable[str]) -> int:
         connection.execute(
             update(tickets).where(c.ticket.in_(some), c.subject.is_not(None)).values(subject=None)
         ).rowcount
-        for some in _batches(its_tickets)
+        for some in in_parts(its_tickets)
     )
 
 
@@ -267,7 +247,7 @@ def _empty_sent_emails(
     # A reply that followed a Reply-To is filed under the contact who asked.
     to_person = (c.contact.is_(None) | c.ticket.is_not(None)) & func.lower(c.recipient).in_(its_addresses)
     connection.execute(update(outgoing_emails).where(to_person).values(contact=contact))
-    for some in _batches(threads):
+    for some in in_parts(threads):
         copies = c.ticket.in_(some) & (c.purpose == "copy")
         connection.execute(update(outgoing_emails).where(copies).values(contact=contact))
     return erase_recipient(connection, contact)
@@ -315,9 +295,3 @@ def _overwrite_free_pages(engine: Engine) -> bool:
         return False
     finally:
         raw.invalidate()
-
-
-def _batches(values: Iterable[Any]) -> Iterator[list[Any]]:
-    """The values in lists that are short enough for one statement."""
-    ordered = sorted(values)
-    return (ordered[start : start + 500] for start in range(0, len(ordered), 500))
