@@ -43,6 +43,7 @@ from garant.client.status.targets import (
 )
 from garant.errors import OperatorError
 from garant.time import MINUTE, parse_instant
+from shared.targets.kinds import CHECK_EXAMPLES
 
 app = click.Group(help="Add, see and check targets; announce maintenance, correct downtime.")
 
@@ -102,7 +103,7 @@ def show_target(target: str, as_json: bool) -> None:
     multiple=True,
     default=["https:/"],
     show_default=True,
-    help="icmp, tcp:443, https:/health or http:8080/; may be repeated.",
+    help=f"{CHECK_EXAMPLES}; may be repeated.",
 )
 @click.option("--location", "locations", multiple=True, help="A location to probe it from. Default: all.")
 @click.option("--group", help="Group of the status page that shows it; the first one if left out.")

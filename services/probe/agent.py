@@ -25,7 +25,8 @@ from garant.time import DAY, SECOND, Instant
 from services.probe.check_runner import CheckRunner, Probe, probes_of, reference_probes
 from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, SlotResults
 from services.probe.checks.tcp import Connect
-from services.probe.configuration.agents_file import Configuration, Http, Target
+from services.probe.checks.web.config import Http
+from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.metrics import Metrics
 from services.probe.prometheus.reader import PrometheusReader
 from services.probe.results.check_notices import CheckNotices

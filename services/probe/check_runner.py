@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import NamedTuple
 
 import structlog
 
-from services.probe.checks import http
 from services.probe.checks.addresses import Address, AddressRefused, Resolver, is_name, literal
 from services.probe.checks.check_result import OUT_OF_TIME, CheckResult, LookupFailed
-from services.probe.checks.host_names import ascii_host
-from services.probe.checks.icmp import Pinger, PingNotPermitted
-from services.probe.checks.tcp import TcpProber
-from services.probe.configuration.agents_file import Configuration, Http, Icmp, Target, Tcp
+from services.probe.checks.icmp import Icmp
+from services.probe.checks.registry import CheckConfig, Probers
+from services.probe.checks.tcp import Tcp
+from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.configuration.prometheus import PrometheusLocation
 from services.probe.prometheus.queries import CheckQuery, query_of_check
 from services.probe.prometheus.reader import PrometheusReader
@@ -34,7 +34,7 @@ class Probe(NamedTuple):
     check: str
     host: str
     port: int
-    config: Icmp | Tcp | Http
+    config: CheckConfig
     interval_ms: int
     timeout_s: float
     address: Address | None = None
@@ -52,8 +52,8 @@ class CheckRunner:
     def __init__(self, allow: Iterable[str], prometheus: PrometheusReader | None = None) -> None:
         self.prometheus = prometheus or PrometheusReader()
         self.resolver = Resolver(frozenset(allow))
-        self.tcp = TcpProber()
-        self._pinger = Pinger()
+        self._probers = Probers(self.resolver)
+        self.tcp = self._probers.tcp
 
     async def check(self, probe: Probe, at_ms: int | None = None) -> CheckResult:
         """Runs `probe` once. Whatever it finds is the result, never an exception.
@@ -73,24 +73,10 @@ class CheckRunner:
             log.error("check.address_refused", target=probe.target, check=probe.check, reason=str(error))
             return CheckResult("unknown", error="agent: address not allowed")
         left = max(0.001, deadline - loop.time())
-        result = await self._probe_addresses(probe, addresses, left)
+        result = await self._probers.probe(probe.config, probe.host, probe.port, addresses, left)
         if result.error in OUT_OF_TIME and left < probe.timeout_s / 2 and is_name(probe.host):
             return CheckResult("unknown", error="agent: dns slow")  # the target had too little time
         return result
-
-    async def _probe_addresses(self, probe: Probe, addresses: list[Address], left: float) -> CheckResult:
-        match probe.config:
-            case Tcp():
-                return await self.tcp.check(addresses, left)
-            case Http() as config:
-                return await http.check(
-                    config, ascii_host(probe.host), probe.port, addresses, left, self.resolver.addresses
-                )
-            case Icmp():
-                try:
-                    return await self._pinger.check(addresses, left)
-                except PingNotPermitted:
-                    return CheckResult("unknown", error="agent: icmp not permitted")
 
     async def check_slot(self, probe: Probe, slot_ms: int) -> CheckResult:
         """Runs `probe` for its next slot."""
@@ -100,8 +86,7 @@ class CheckRunner:
 
     def close(self) -> None:
         """Closes every socket."""
-        self.tcp.close()
-        self._pinger.close()
+        self._probers.close()
         self.resolver.close()
         self.prometheus.close()
 
@@ -145,21 +130,16 @@ async def check_once(configuration: Configuration, location: str | None) -> list
         runner.close()
 
 
-def _probe(target: Target, config: Icmp | Tcp | Http, allow: frozenset[str]) -> Probe:
-    host, port, address = target.host, 0, None
-    if isinstance(config, Http):
-        host, port = config.host or host, config.port or config.usual_port
-    elif isinstance(config, Tcp):
-        port = config.port
-        try:
+def _probe(target: Target, config: CheckConfig, allow: frozenset[str]) -> Probe:
+    (host, port), address = config.locate(target.host), None
+    if isinstance(config, Tcp):
+        with suppress(AddressRefused):  # reported by each run of the check
             address = literal(host, port, allow)
-        except AddressRefused:
-            address = None  # reported by each run of the check
     interval_ms, timeout_s = target.interval_s * 1_000, target.timeout_s(config)
     return Probe(target.target, config.check, host, port, config, interval_ms, timeout_s, address)
 
 
-def _prometheus_probe(target: Target, config: Icmp | Tcp | Http, source: PrometheusLocation) -> Probe:
+def _prometheus_probe(target: Target, config: CheckConfig, source: PrometheusLocation) -> Probe:
     query = query_of_check(source, target, config)
     interval_ms, timeout_s = target.interval_s * 1_000, target.interval_s * 0.8
     return Probe(
@@ -172,9 +152,7 @@ def reference_probes(configuration: Configuration) -> list[tuple[bool, Probe]]:
     timeout_s = configuration.references.timeout_s
     probes = []
     for endpoint in configuration.references.endpoints:
-        config: Icmp | Tcp = (
-            Icmp(kind="icmp") if endpoint.port is None else Tcp(kind="tcp", port=endpoint.port)
-        )
+        config = Icmp(kind="icmp") if endpoint.port is None else Tcp(kind="tcp", port=endpoint.port)
         probe = Probe("reference", config.check, endpoint.host, endpoint.port or 0, config, 0, timeout_s)
         probes.append((is_name(endpoint.host), probe))
     return probes

@@ -9,9 +9,9 @@ from contextlib import closing
 from services.probe.check_runner import Probe, probes_of
 from services.probe.checks.addresses import AddressRefused, Resolver, is_name
 from services.probe.checks.check_result import LookupFailed
-from services.probe.checks.icmp import PingNotPermitted, open_socket
+from services.probe.checks.icmp import Icmp, PingNotPermitted, open_socket
 from services.probe.checks.name_servers import control, query
-from services.probe.configuration.agents_file import Configuration, Icmp
+from services.probe.configuration.agents_file import Configuration
 from services.probe.diagnose_prometheus import diagnose_prometheus, diagnose_requests
 from shared.runtime.diagnosis import Diagnosis
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
 
 from shared.runtime.metrics import register_process_metrics
@@ -15,91 +17,66 @@ class Metrics:
     def __init__(self) -> None:
         self.registry = CollectorRegistry()
         register_process_metrics(self.registry, "probe")
+        counter = partial(Counter, registry=self.registry)
+        gauge = partial(Gauge, registry=self.registry)
+        histogram = partial(Histogram, registry=self.registry)
         self.agent = Info("garant_probe", "The location of this agent.", registry=self.registry)
-        self.results = Counter(
-            "garant_probe_results",
-            "Results published, by outcome.",
-            ["outcome"],
-            registry=self.registry,
-        )
-        self.start_delay = Histogram(
+        self.results = counter("garant_probe_results", "Results published, by outcome.", ["outcome"])
+        self.start_delay = histogram(
             "garant_probe_start_delay_seconds",
             "How far from its slot a check was started, usually after it.",
             buckets=START_BUCKETS,
-            registry=self.registry,
         )
-        self.stall = Histogram(
+        self.stall = histogram(
             "garant_probe_loop_stall_seconds",
             "How late the event loop was for a timer that it has 20 times a second.",
             buckets=START_BUCKETS,
-            registry=self.registry,
         )
-        self.missed = Counter(
+        self.missed = counter(
             "garant_probe_slots_missed",
             "Checks not started in their slot: it was too late, or the run before had not ended.",
             ["reason"],
-            registry=self.registry,
         )
-        self.wall_drift = Gauge(
+        self.wall_drift = gauge(
             "garant_probe_wall_clock_drift_seconds",
             "Wall clock minus the clock by which slots are chosen; negative after it was set back.",
-            registry=self.registry,
         )
-        self.certificate_ends = Gauge(
+        self.certificate_ends = gauge(
             "garant_probe_certificate_ends_timestamp_seconds",
             "When the certificate that the check received last ends.",
             ["target", "check"],
-            registry=self.registry,
         )
-        self.check_unknown_since = Gauge(
+        self.check_unknown_since = gauge(
             "garant_probe_check_unknown_since_timestamp_seconds",
             "Since when every result of the check is unknown, with the latest reason.",
             ["target", "check", "reason"],
-            registry=self.registry,
         )
-        self.check_warning = Gauge(
+        self.check_warning = gauge(
             "garant_probe_check_warning",
             "1 for a check that had a warning when it was last up.",
             ["target", "check", "reason"],
-            registry=self.registry,
         )
-        self.network_gone = Gauge(
+        self.network_gone = gauge(
             "garant_probe_network_gone",
             "1 while most references do not answer, so that failures are unknown.",
-            registry=self.registry,
         )
-        self.running = Gauge("garant_probe_checks_running", "Checks in flight now.", registry=self.registry)
-        self.spooled = Gauge(
-            "garant_probe_spool_records", "Results waiting on disk or in memory.", registry=self.registry
+        self.running = gauge("garant_probe_checks_running", "Checks in flight now.")
+        self.spooled = gauge("garant_probe_spool_records", "Results waiting on disk or in memory.")
+        self.dropped = counter("garant_probe_dropped_records", "Results dropped because a limit was reached.")
+        self.torn = counter(
+            "garant_probe_spool_torn_records", "Damaged records in the spool that were left out."
         )
-        self.dropped = Counter(
-            "garant_probe_dropped_records",
-            "Results dropped because a limit was reached.",
-            registry=self.registry,
-        )
-        self.torn = Counter(
-            "garant_probe_spool_torn_records",
-            "Damaged records in the spool that were left out.",
-            registry=self.registry,
-        )
-        self.kafka_away = Gauge(
-            "garant_probe_kafka_away", "1 while Kafka does not answer.", registry=self.registry
-        )
-        self.prometheus_queries = Counter(
+        self.kafka_away = gauge("garant_probe_kafka_away", "1 while Kafka does not answer.")
+        self.prometheus_queries = counter(
             "garant_probe_prometheus_queries",
             "Queries to the location's Prometheus, by whether they succeeded or failed.",
             ["outcome"],
-            registry=self.registry,
         )
-        self.prometheus_query_time = Histogram(
-            "garant_probe_prometheus_query_seconds",
-            "How long a query to the location's Prometheus took.",
-            registry=self.registry,
+        self.prometheus_query_time = histogram(
+            "garant_probe_prometheus_query_seconds", "How long a query to the location's Prometheus took."
         )
-        self.request_problems = Gauge(
-            "garant_probe_request_problems",
-            "Problems with the last count of requests; /ready lists them.",
-            registry=self.registry,
+        self.request_problems = gauge(
+            "garant_probe_request_problems", "Problems with the last count of requests; /ready lists them."
         )
 
     def observe_query(self, has_succeeded: bool, took_s: float) -> None:

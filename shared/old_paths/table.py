@@ -796,6 +796,15 @@ NAMES: dict[str, dict[str, str]] = {
         "services.console.staff.task": "Task",
     },
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
+    "services.probe.checks.http": {"services.probe.prometheus.credentials": "tls_context"},
+    "services.probe.configuration.agents_file": {
+        "services.probe.checks.fields": "Host Port Seconds",
+        "services.probe.checks.icmp": "Icmp",
+        "services.probe.checks.registry": "CheckConfig",
+        "services.probe.checks.tcp": "Tcp",
+        "services.probe.checks.web.config": "Http Texts",
+    },
+    "services.probe.configuration.prometheus": {"services.probe.checks.fields": "Query"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
     "services.sla.checkpoints.contents": {

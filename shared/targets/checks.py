@@ -6,8 +6,9 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from hashlib import sha256
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
+from shared.targets.kinds import CHECK_EXAMPLES, KINDS
 from shared.user_input.urls import encode_path
 
 HOST = r"[A-Za-z0-9_][A-Za-z0-9._-]*|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*"
@@ -19,15 +20,15 @@ TRIAL_PREFIX = "trial/"
 MAX_PATH_LENGTH = 2_000
 """Percent-encoded, with the query string."""
 _MAX_NAMED_PATH_LENGTH = 150
-_USUAL_PORTS = {"http": 80, "https": 443}
-_CHECK = re.compile(r"icmp|(tcp):(\d{1,5})|(https?):(\d{1,5})?(/.*)")
+_AFTER_KIND = {"host": "()()", "port": r":(\d{1,5})()", "page": r":(\d{1,5})?(/.*)"}
+"""The rest of a check's name, by the subject of its kind. The groups are the port and the path."""
 
 
 class ParsedCheck(NamedTuple):
     """What the name of a check says. `port` is None where it is the usual one, and for a ping. `path`
     includes the query string."""
 
-    kind: Literal["icmp", "tcp", "http", "https"]
+    kind: str
     port: int | None = None
     path: str = ""
 
@@ -39,7 +40,9 @@ class ParsedCheck(NamedTuple):
     @property
     def whole_name(self) -> str:
         """Like `name`, but with all of a long path."""
-        return self.kind if self.kind == "icmp" else f"{self.kind}:{self.port or ''}{self.path}"
+        return (
+            self.kind if KINDS[self.kind].subject == "host" else f"{self.kind}:{self.port or ''}{self.path}"
+        )
 
 
 def read_path(text: str) -> str:
@@ -65,10 +68,9 @@ def shorten_path(path: str) -> str:
 
 def parse_check(name: str) -> ParsedCheck:
     """Reads a check's name: "icmp", "tcp:443", "https:/health" or "http:8080/?a=1". Raises ValueError."""
-    match = _CHECK.fullmatch(name)
-    port = match and (match[2] or match[4])
-    if match is None or (port and not 1 <= int(port) <= 65_535):
-        raise ValueError(f"{name[:60]!r} is no check; write icmp, tcp:443, https:/health or http:8080/")
-    kind = match[1] or match[3] or "icmp"
-    is_usual = not port or int(port) == _USUAL_PORTS.get(kind)
-    return ParsedCheck(kind, None if is_usual else int(port), read_path(match[5]) if match[5] else "")  # type: ignore[arg-type]
+    kind = name.partition(":")[0]
+    match = re.fullmatch(kind + _AFTER_KIND[KINDS[kind].subject], name) if kind in KINDS else None
+    if match is None or (match[1] and not 1 <= int(match[1]) <= 65_535):
+        raise ValueError(f"{name[:60]!r} is no check; write {CHECK_EXAMPLES}")
+    is_usual = not match[1] or int(match[1]) == KINDS[kind].usual_port
+    return ParsedCheck(kind, None if is_usual else int(match[1]), read_path(match[2]) if match[2] else "")

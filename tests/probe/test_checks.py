@@ -21,8 +21,9 @@ from services.probe.check_runner import CheckRunner, Probe
 from services.probe.checks import addresses
 from services.probe.checks.addresses import Resolver
 from services.probe.checks.check_result import CheckResult, failure
-from services.probe.checks.icmp import PingNotPermitted, open_socket
-from services.probe.configuration.agents_file import Http, Icmp, Tcp
+from services.probe.checks.icmp import Icmp, PingNotPermitted, open_socket
+from services.probe.checks.tcp import Tcp
+from services.probe.checks.web.config import Http
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 

@@ -19,7 +19,8 @@ from services.probe.checks.check_result import TIMEOUT
 from services.probe.checks.host_names import ascii_host
 from services.probe.checks.name_servers import control, query
 from services.probe.checks.name_servers.query import ResolverConfiguration
-from services.probe.configuration.agents_file import Http, Tcp
+from services.probe.checks.tcp import Tcp
+from services.probe.checks.web.config import Http
 from tests.probe.name_server import KNOWN, NameServer
 
 APP = {"app.example.": {"A": ["127.0.0.1"]}}

@@ -8,7 +8,8 @@ from structlog.testing import capture_logs
 
 from garant.events.codec import decode_target, encode
 from services.probe.checks.request_headers import SecretUnavailable
-from services.probe.configuration.agents_file import Configuration, Http, parse
+from services.probe.checks.web.config import Http
+from services.probe.configuration.agents_file import Configuration, parse
 from services.probe.configuration.configured_targets import merge_targets, read_target
 from services.probe.results.declarations import declaration
 from shared.targets.check_options import is_secret_header, read_certificates

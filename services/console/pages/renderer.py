@@ -19,6 +19,7 @@ from shared.figures.late_wording import late_locale, word_late_fact
 from shared.figures.month_wording import word_termination, word_ticket_changes, word_zero_credit
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.targets.kinds import list_kinds
 
 _PACKAGE = "services.console"
 
@@ -100,7 +101,7 @@ def _environment() -> Environment:
     environment.globals.update(asset=asset_url, languages=[read_locale(one, "layout") for one in LANGUAGES])
     environment.globals.update(late_locale=late_locale, word_late_fact=word_late_fact)
     environment.globals.update(word_termination=word_termination, word_zero_credit=word_zero_credit)
-    environment.globals.update(word_ticket_changes=word_ticket_changes)
+    environment.globals.update(word_ticket_changes=word_ticket_changes, list_check_kinds=list_kinds)
     icons: Any = environment.get_template("layout/icons.html").module
     icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment

@@ -6,23 +6,20 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import Iterable
-from functools import lru_cache
-from pathlib import Path
 
 from services.probe.checks.addresses import Address
 from services.probe.checks.check_result import TIMEOUT, CheckResult, failure
 from services.probe.checks.host_names import ascii_host
 from services.probe.checks.request_headers import SecretUnavailable
 from services.probe.checks.web.client import Client
+from services.probe.checks.web.config import Http
 from services.probe.checks.web.intermediates import Resolve
 from services.probe.checks.web.page import has_text_rules, load_page
 from services.probe.checks.web.response import CheckFailed
 from services.probe.checks.web.tls import TlsOptions
 from services.probe.checks.web.url import Url
 from services.probe.checks.web.verdict import judge_page
-from services.probe.configuration.agents_file import Http
 
 _SEARCHED_AT_ONCE_BYTES = 65_536
 """A longer body can take a second to search, which the other checks must not wait for."""
@@ -62,16 +59,3 @@ async def check(
     finally:
         client.close()
     return result._replace(local=client.local, certificate_ends=client.certificate_ends)
-
-
-def tls_context(ca_file: str | None) -> ssl.SSLContext:
-    """Trusts the certificates in `ca_file` as it is now; None: the system's. Raises OSError.
-
-    This is Python's strict default, for the agent's own connections. Checks use `web.tls`.
-    """
-    return _load_certificates(ca_file, Path(ca_file).stat().st_mtime_ns if ca_file else 0)
-
-
-@lru_cache(maxsize=256)
-def _load_certificates(ca_file: str | None, _written_at_ns: int) -> ssl.SSLContext:
-    return ssl.create_default_context(cafile=ca_file)

@@ -14,10 +14,12 @@ import struct
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+from typing import Literal
 
 from services.probe.checks.addresses import Address
 from services.probe.checks.check_result import TIMEOUT, CheckResult, failure
 from services.probe.checks.connect import attempt_delay_s, fault_at_start, interleave_families, most_telling
+from services.probe.checks.fields import Query, Seconds, StrictModel
 
 _TOKEN = 16
 _REQUESTS = 4
@@ -28,6 +30,28 @@ _KINDS = {
     socket.AF_INET: (socket.IPPROTO_ICMP, 8, 0),
     socket.AF_INET6: (socket.IPPROTO_ICMPV6, 128, 129),
 }
+
+
+class Icmp(StrictModel):
+    """An echo request; check name "icmp"."""
+
+    kind: Literal["icmp"]
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return "icmp"
+
+    def locate(self, host: str) -> tuple[str, int]:
+        """The host and port to probe, for a target at `host`."""
+        return host, 0
+
+    def list_instances(self, host: str) -> list[str]:
+        """How this check of `host` may be written as a target of blackbox_exporter."""
+        return [host]
 
 
 class PingNotPermitted(Exception):

@@ -12,8 +12,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
+from services.probe.checks.fields import StrictModel
 from shared.targets.check_options import (
     MAX_HEADERS,
     find_repeated_header,
@@ -42,10 +43,8 @@ class RequestHeader:
     value: str = field(repr=False)
 
 
-class HeaderConfig(BaseModel):
+class HeaderConfig(StrictModel):
     """A header with its `value`, or with the `file` or `env` that has it. `prefix` goes before a secret."""
-
-    model_config = ConfigDict(extra="forbid", frozen=True, strict=True, hide_input_in_errors=True)
 
     name: Annotated[str, AfterValidator(read_header_name)]
     value: Annotated[str, AfterValidator(read_header_value)] | None = Field(default=None, repr=False)

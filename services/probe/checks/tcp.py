@@ -15,11 +15,12 @@ import struct
 import sys
 import time
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Literal
 
 from services.probe.checks.addresses import Address
 from services.probe.checks.check_result import TIMEOUT, CheckResult, failure
 from services.probe.checks.connect import attempt_delay_s, fault_at_start, interleave_families, most_telling
+from services.probe.checks.fields import Port, Query, Seconds, StrictModel
 
 Done = Callable[[CheckResult, float], None]
 """Called with the result, and with when the connect was started (monotonic seconds)."""
@@ -28,6 +29,29 @@ Done = Callable[[CheckResult, float], None]
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 _TCP_INFO_RTT = 68
 _STARTED = (0, errno.EINPROGRESS)
+
+
+class Tcp(StrictModel):
+    """A TCP connect; check name "tcp:PORT"."""
+
+    kind: Literal["tcp"]
+    port: Port
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return f"tcp:{self.port}"
+
+    def locate(self, host: str) -> tuple[str, int]:
+        """The host and port to probe, for a target at `host`."""
+        return host, self.port
+
+    def list_instances(self, host: str) -> list[str]:
+        """How this check of `host` may be written as a target of blackbox_exporter."""
+        return [f"[{host}]:{self.port}" if ":" in host else f"{host}:{self.port}"]
 
 
 class Connect:

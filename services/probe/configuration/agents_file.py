@@ -10,41 +10,19 @@ import re
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import AfterValidator, Field, model_validator
 
 from garant.events import MAX_CHECKS, MAX_LOCATIONS
 from services.probe.checks.addresses import Allowance
-from services.probe.checks.request_headers import Headers, RequestHeader, hide_header_values
-from services.probe.configuration.prometheus import PrometheusLocation, Query
-from shared.targets.address import read_host
-from shared.targets.check_options import (
-    MAX_CERTIFICATE_DAYS,
-    MAX_TEXTS,
-    MAX_TIMEOUT_S,
-    MAX_TIMEOUT_SHARE,
-    MIN_TIMEOUT_S,
-    find_contradiction,
-    is_secret_header,
-    read_body_text,
-    read_certificates,
-    read_statuses,
-)
-from shared.targets.checks import TARGET, read_path, shorten_path
+from services.probe.checks.fields import Host, Port, Query, StrictModel, between
+from services.probe.checks.registry import CheckConfig, list_model_kinds
+from services.probe.checks.request_headers import hide_header_values
+from services.probe.checks.web.config import Http
+from services.probe.configuration.prometheus import PrometheusLocation
+from shared.targets.check_options import MAX_TIMEOUT_SHARE, is_secret_header
+from shared.targets.checks import TARGET
 from shared.user_input.config import parse_model
 from shared.user_input.yaml_text import ConfigurationInvalid, read_file
-
-
-class _Strict(BaseModel):
-    model_config = ConfigDict(extra="forbid", frozen=True, strict=True, hide_input_in_errors=True)
-
-
-def _between(low: float, high: float) -> AfterValidator:
-    def within(value: float) -> float:
-        if not low <= value <= high:
-            raise ValueError(f"{value:g} is not allowed; use {low:g} to {high:g}")
-        return value
-
-    return AfterValidator(within)
 
 
 def _not_empty(value: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -68,143 +46,19 @@ def _word(value: str) -> str:
     return value
 
 
-def _with_brackets(value: Any) -> Any:
-    """YAML takes an IPv6 address in brackets for a list."""
-    is_address = isinstance(value, list) and len(value) == 1 and isinstance(value[0], str) and ":" in value[0]
-    return f"[{value[0]}]" if is_address else value
-
-
-def _as_texts(value: Any) -> Any:
-    if isinstance(value, dict):
-        raise ValueError('is no text; put it in quotes, like \'"status":"ok"\'')
-    texts = tuple(value) if isinstance(value, list | tuple) else (value,)
-    if len(texts) > MAX_TEXTS:
-        raise ValueError(f"{len(texts)} texts are too many; at most {MAX_TEXTS}")
-    return texts
-
-
 Name = Annotated[str, AfterValidator(_one_line)]
 Word = Annotated[str, AfterValidator(_word)]
-Host = Annotated[str, BeforeValidator(_with_brackets), AfterValidator(read_host)]
-Port = Annotated[int, _between(1, 65_535)]
-Seconds = Annotated[float, _between(MIN_TIMEOUT_S, MAX_TIMEOUT_S)]
-Texts = Annotated[
-    tuple[Annotated[str, AfterValidator(read_body_text)], ...],
-    BeforeValidator(_as_texts, json_schema_input_type=str | list[str]),
-]
 
 
-class Icmp(_Strict):
-    """An echo request; check name "icmp"."""
-
-    kind: Literal["icmp"]
-    required: bool = True
-    timeout_s: Seconds | None = None
-    query: Query | None = None
-
-    @property
-    def check(self) -> str:
-        """The name of the check in its results."""
-        return "icmp"
-
-
-class Tcp(_Strict):
-    """A TCP connect; check name "tcp:PORT"."""
-
-    kind: Literal["tcp"]
-    port: Port
-    required: bool = True
-    timeout_s: Seconds | None = None
-    query: Query | None = None
-
-    @property
-    def check(self) -> str:
-        """The name of the check in its results."""
-        return f"tcp:{self.port}"
-
-
-class Http(_Strict):
-    """A GET; check name "http:/PATH" or "https:/PATH".
-
-    A port other than the usual one is part of the name: "http:8080/health". A query never is.
-    """
-
-    kind: Literal["http", "https"]
-    port: Port | None = None
-    path: Annotated[str, AfterValidator(read_path)] = "/"
-    host: Host | None = None
-    status: Annotated[str, AfterValidator(read_statuses)] = "200-399"
-    certificate_days: Annotated[int, _between(0, MAX_CERTIFICATE_DAYS)] = 14
-    ca_file: str | None = None
-    ca_pem: Annotated[str, AfterValidator(read_certificates)] | None = None
-    """The certificates themselves, in place of `ca_file`."""
-    contains: Texts = ()
-    not_contains: Texts = ()
-    follow_redirects: bool | None = None
-    headers: Headers = ()
-    required: bool = True
-    timeout_s: Seconds | None = None
-    query: Query | None = None
-
-    @model_validator(mode="after")
-    def _coherent(self) -> Http:
-        if self.ca_file and self.ca_pem:
-            raise ValueError("give only one of `ca_file` and `ca_pem`")
-        if text := find_contradiction(self.contains, self.not_contains):
-            raise ValueError(f"{text[:60]!r} is both required and forbidden, so the check is never up")
-        return self
-
-    @property
-    def usual_port(self) -> int:
-        """80 or 443."""
-        return 443 if self.kind == "https" else 80
-
-    @property
-    def check(self) -> str:
-        """The name of the check in its results."""
-        return self._name(self.path.partition("?")[0])
-
-    def _name(self, path: str) -> str:
-        port = "" if self.port in (None, self.usual_port) else str(self.port)
-        return f"{self.kind}:{port}{shorten_path(path)}"
-
-    @property
-    def statuses(self) -> tuple[tuple[int, int], ...]:
-        """The inclusive ranges of statuses that mean up."""
-        ranges = []
-        for part in self.status.split(","):
-            low, _, high = part.partition("-")
-            ranges.append((int(low), int(high or low)))
-        return tuple(ranges)
-
-    @property
-    def has_explicit_statuses(self) -> bool:
-        """Whether `status` was given, even if as the default."""
-        return "status" in self.model_fields_set
-
-    @property
-    def follows_redirects(self) -> bool:
-        """Whether redirects are followed. Unless `follow_redirects` says, whoever has given `status` has the
-        first answer judged by it: a redirect to a login page stays down where 200 is asked for."""
-        return not self.has_explicit_statuses if self.follow_redirects is None else self.follow_redirects
-
-    def request_headers(self) -> tuple[RequestHeader, ...]:
-        """The headers to send, with their secrets as they are now. Raises SecretUnavailable."""
-        return tuple(header.resolve() for header in self.headers)
-
-
-CheckConfig = Annotated[Icmp | Tcp | Http, Field(discriminator="kind")]
-
-
-class Target(_Strict):
+class Target(StrictModel):
     """One application server or installation, with its checks."""
 
     target: Word
     name: Name
     host: Host
-    interval_s: Annotated[int, _between(1, 86_400)] = 60
-    confirm_down: Annotated[int, _between(1, 100)] = 2
-    confirm_up: Annotated[int, _between(1, 100)] = 2
+    interval_s: Annotated[int, between(1, 86_400)] = 60
+    confirm_down: Annotated[int, between(1, 100)] = 2
+    confirm_up: Annotated[int, between(1, 100)] = 2
     checks: Annotated[tuple[CheckConfig, ...], Field(strict=False), AfterValidator(_not_empty)]
     locations: Annotated[tuple[Word, ...] | None, Field(strict=False)] = None
     query: Query | None = None
@@ -236,12 +90,12 @@ class Target(_Strict):
             raise ValueError("no check is required; require at least one, or the target is never down")
         return self
 
-    def timeout_s(self, check: Icmp | Tcp | Http) -> float:
+    def timeout_s(self, check: CheckConfig) -> float:
         """How long one run of `check` may take (s): as configured, else 0.8 of the interval, at most 5 s."""
         return check.timeout_s if check.timeout_s is not None else min(5.0, self.interval_s * 0.8)
 
 
-class Endpoint(_Strict):
+class Endpoint(StrictModel):
     """A reference: an endpoint outside, by which an agent notices that its own network is gone."""
 
     kind: Literal["tcp", "icmp"]
@@ -255,29 +109,29 @@ class Endpoint(_Strict):
         return self
 
 
-class References(_Strict):
+class References(StrictModel):
     """Endpoints that are tried every `interval_s`, each for `timeout_s` at most."""
 
     endpoints: Annotated[tuple[Endpoint, ...], Field(strict=False)] = ()
-    interval_s: Annotated[float, _between(0.2, 30)] = 2.0
-    timeout_s: Annotated[float, _between(0.1, 10)] = 1.0
+    interval_s: Annotated[float, between(0.2, 30)] = 2.0
+    timeout_s: Annotated[float, between(0.1, 10)] = 1.0
 
 
-class SpoolLimits(_Strict):
+class SpoolLimits(StrictModel):
     """How many results wait on disk while Kafka is away. Beyond either limit the oldest are dropped."""
 
-    max_mb: Annotated[int, _between(1, 1_000_000)] = 512
-    max_days: Annotated[float, _between(0.01, 400)] = 14.0
+    max_mb: Annotated[int, between(1, 1_000_000)] = 512
+    max_days: Annotated[float, between(0.01, 400)] = 14.0
 
 
-class Configuration(_Strict):
+class Configuration(StrictModel):
     """The whole file, which is the same for every location."""
 
     locations: Annotated[tuple[Word, ...], Field(strict=False), AfterValidator(_not_empty)]
     allow: Annotated[tuple[Allowance, ...], Field(strict=False)] = ()
     references: References = References()
     spool: SpoolLimits = SpoolLimits()
-    concurrency: Annotated[int, _between(1, 50_000)] = 2_000
+    concurrency: Annotated[int, between(1, 50_000)] = 2_000
     targets: Annotated[tuple[Target, ...], Field(strict=False)] = ()
     """There may be none: those that are configured in the console come from Kafka."""
     prometheus: Annotated[tuple[PrometheusLocation, ...], Field(strict=False)] = ()
@@ -392,7 +246,8 @@ def _explain(mistake: Any) -> str:
     if kind == "union_tag_invalid":
         return f"kind {context['tag']!r} is not allowed; use {context['expected_tags']}"
     if kind == "union_tag_not_found":
-        return "kind is missing; use 'icmp', 'tcp', 'http' or 'https'"
+        *others, last = map(repr, list_model_kinds())
+        return f"kind is missing; use {', '.join(others)} or {last}"
     allowed = str(mistake["msg"]).removeprefix("Input should be ")
     if isinstance(value, float) and not math.isfinite(value):
         allowed = "a number"

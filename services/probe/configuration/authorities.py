@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from services.probe.configuration.agents_file import Configuration, Http
+from services.probe.checks.web.config import Http
+from services.probe.configuration.agents_file import Configuration
 from shared.security.certificate_sources import CertificateFile
 
 

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from garant.events import Check, CheckOptions, TargetConfigured
 from garant.events.codec import Undecodable, decode_target, encode
-from services.probe.configuration.agents_file import Configuration, Http, Target
+from services.probe.checks.web.config import Http
+from services.probe.configuration.agents_file import Configuration, Target
 from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
@@ -77,13 +78,7 @@ def read_target(event: TargetConfigured) -> Target | None:
 
 def _read_check(check: Check, options: CheckOptions | None) -> Http | dict[str, object]:
     parsed = parse_check(check.check)
-    values = {
-        "kind": parsed.kind,
-        "port": parsed.port,
-        "path": parsed.path or None,
-        "required": check.required,
-    }
-    given: dict[str, object] = {name: value for name, value in values.items() if value is not None}
+    given = {name: value for name, value in parsed._asdict().items() if value} | {"required": check.required}
     if options is not None:
         given |= msgspec.to_builtins(options)  # only those that are set
         del given["check"]

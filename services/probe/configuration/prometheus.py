@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
+from services.probe.checks.fields import Query
 from shared.targets.checks import HOST
 
 STRING = r""""(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`[^`]*`"""
@@ -53,19 +54,10 @@ def _label(value: str) -> str:
     return value
 
 
-def _query(value: str) -> str:
-    if not 1 <= len(value.strip()) <= 10_000:
-        raise ValueError("is not allowed; use a PromQL expression of 1 to 10,000 characters")
-    return value.strip()
-
-
 def _not_inline(value: Any) -> Any:
     if not isinstance(value, dict | Secret):
         raise ValueError("must not be written in this file; use {file: PATH} or {env: VARIABLE}")
     return value
-
-
-Query = Annotated[str, AfterValidator(_query)]
 
 
 class Secret(_Section):

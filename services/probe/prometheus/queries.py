@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from services.probe.configuration.agents_file import Http, Icmp, Target, Tcp
+from services.probe.checks.registry import CheckConfig
+from services.probe.configuration.agents_file import Target
 from services.probe.configuration.prometheus import MATCHERS, SELECTOR, STRING, PrometheusLocation
 from services.probe.prometheus.client import quote_string
 
@@ -41,7 +42,7 @@ class CheckQuery(NamedTuple):
         return None if self.is_selector else self.source.max_age_ms
 
 
-def query_of_check(source: PrometheusLocation, target: Target, check: Icmp | Tcp | Http) -> CheckQuery:
+def query_of_check(source: PrometheusLocation, target: Target, check: CheckConfig) -> CheckQuery:
     """Returns the check's own query, else its target's, else that of all checks at this location."""
     own = check.query or target.query
     if own and not SELECTOR.fullmatch(own):
@@ -58,27 +59,10 @@ def _while_fresh(expression: str, max_age_ms: int) -> str:
     return f"({expression}\n) and on () ({fresh})" if fresh else expression
 
 
-def instance_labels(host: str, check: Icmp | Tcp | Http) -> tuple[str, ...]:
+def instance_labels(host: str, check: CheckConfig) -> tuple[str, ...]:
     """Returns the ways in which this check is written as a target of blackbox_exporter."""
-    host = check.host or host if isinstance(check, Http) else host
-    labels = []
-    for name in (host, host.lower()):
-        address = f"[{name}]" if ":" in name else name
-        if isinstance(check, Icmp):
-            labels.append(name)
-        elif isinstance(check, Tcp):
-            labels.append(f"{address}:{check.port}")
-        else:
-            port = check.port or check.usual_port
-            for server in [address] * (port == check.usual_port) + [f"{address}:{port}"]:
-                labels.append(f"{check.kind}://{server}{check.path}")
-                if check.path == "/":
-                    labels.append(f"{check.kind}://{server}")
-                if (
-                    check.kind == "http"
-                ):  # the exporter's default; without a path it would be a ping or a port
-                    labels.append(server + check.path)
-    return tuple(dict.fromkeys(labels))
+    host, _ = check.locate(host)
+    return tuple(dict.fromkeys(check.list_instances(host) + check.list_instances(host.lower())))
 
 
 def narrow_query(check: CheckQuery) -> str:

@@ -9,7 +9,7 @@ record can hold many.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 import structlog
 
@@ -103,7 +103,7 @@ class Outbox:
                 self._note_away("not acknowledged")
             if not spooled:
                 spooled, patience = True, _SPOOL_EVERY_S
-                self._write_to_spool(records)
+                self.spool.append(records)
             self._spool_fresh()
             await asyncio.to_thread(self.spool.sync)
             if self._stopping:
@@ -118,7 +118,7 @@ class Outbox:
             return
         self._note_away(type(error).__name__)
         if not spooled:
-            self._write_to_spool(records)
+            self.spool.append(records)
         await self._wait_to_retry()
 
     async def _wait_to_retry(self) -> None:
@@ -132,11 +132,8 @@ class Outbox:
 
     def _spool_fresh(self) -> None:
         if self._fresh:
-            self._write_to_spool(self._fresh)
+            self.spool.append(self._fresh)
             self._fresh = RecordQueue()
-
-    def _write_to_spool(self, records: Iterable[bytes]) -> None:
-        self.spool.append(records)
 
     def _note_away(self, reason: str) -> None:
         if not self.away:

@@ -7,7 +7,7 @@ import warnings
 import pytest
 
 from services.probe.checks import http
-from services.probe.configuration.agents_file import Http
+from services.probe.checks.web.config import Http
 from tests.probe.web.certificates import issue
 from tests.probe.web.chromium import browse
 from tests.probe.web.loopback import Loopback, address, resolve, verdict

@@ -15,10 +15,10 @@ from services.probe.check_runner import CheckRunner, Probe
 from services.probe.checks import http
 from services.probe.checks.addresses import AddressRefused
 from services.probe.checks.web import intermediates
+from services.probe.checks.web.config import Http
 from services.probe.checks.web.redirects import leads_to_maintenance
 from services.probe.checks.web.text import BodyText
 from services.probe.checks.web.url import Url
-from services.probe.configuration.agents_file import Http
 from tests.probe.web.certificates import issue, server_context
 from tests.probe.web.loopback import (
     PAGE,

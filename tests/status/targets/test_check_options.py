@@ -15,7 +15,10 @@ from garant.events import CheckOptions
 from services.console.screens.targets.check_options import READERS
 from services.console.screens.targets.reasons import _REASONS
 from services.console.screens.targets.screen import describe_result
-from services.probe.configuration.agents_file import Configuration, Http, Icmp, Target, Tcp
+from services.probe.checks.icmp import Icmp
+from services.probe.checks.tcp import Tcp
+from services.probe.checks.web.config import Http
+from services.probe.configuration.agents_file import Configuration, Target
 from services.probe.configuration.configured_targets import read_target
 from shared.locales.locale import LANGUAGES, Locale, read_translations
 from shared.requests.status.checks import ProbeOptions

@@ -1,5 +1,5 @@
-"""Which checks a target's form has. The ping, the ports and the first page have fields that are always seen;
-further pages, and the options of each check, are in folds."""
+"""Which checks a target's form has. The first page and each other kind of check have a field that is always
+seen; further pages, and the options of each check, are in folds."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any, Literal
 
 from msgspec import Struct
+from shared.targets.kinds import KINDS, list_kinds
 
 from garant.client.reading import takes_json
 from garant.client.status.checks import CheckResponse
@@ -21,8 +22,12 @@ from shared.targets.checks import ParsedCheck, parse_check
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.urls import read_url
 
-SCHEMES = ("https", "http")
-_FIRST_PAGE, _PING, _NEW_PORTS = "web-", "icmp-", "tcp-"
+SCHEMES = list_kinds("page")
+_FIELDS = {kind: f"check_{kind}" for kind in KINDS} | {"icmp": "ping", "tcp": "ports"}
+PORT_FIELDS = {kind: _FIELDS[kind] for kind in list_kinds("port")}
+"""The field that lists the ports, for each kind of check that has one."""
+CHECKBOXES = {kind: _FIELDS[kind] for kind in list_kinds("host")}
+_FIRST_PAGE = "web-"
 
 
 class Fold(Struct, frozen=True):
@@ -65,7 +70,7 @@ def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
             pages += 1
             saved[_page_prefix(pages)] = check
         else:
-            saved[f"{_NEW_PORTS}{parsed.port}-" if parsed.port else _PING] = check
+            saved[f"{parsed.kind}-{parsed.port}-" if parsed.port else f"{parsed.kind}-"] = check
     return saved
 
 
@@ -73,29 +78,22 @@ def saved_checks(target: TargetResponse | None) -> dict[str, CheckResponse]:
 def first_values(target: TargetResponse | None) -> dict[str, str]:
     """What stands at first in the fields for checks that are always seen."""
     saved = saved_checks(target)
-    ports = [one.check.removeprefix("tcp:") for one in saved.values() if one.check.startswith("tcp:")]
-    page = {"web": "" if target else "https", "page": "/"}
+    values = {"web": "" if target else "https", "page": "/"}
     if _FIRST_PAGE in saved:
-        page = _page_values(saved[_FIRST_PAGE])
-    return page | {"ports": " ".join(ports), "ping": "icmp" if _PING in saved else ""}
+        values = _page_values(saved[_FIRST_PAGE])
+    parsed = [parse_check(one.check) for one in saved.values()]
+    for kind, field in PORT_FIELDS.items():
+        values[field] = " ".join(str(one.port) for one in parsed if one.kind == kind)
+    return values | {field: kind if f"{kind}-" in saved else "" for kind, field in CHECKBOXES.items()}
 
 
 @takes_json
 def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> list[dict[str, Any]]:
     """The checks that were typed, as the status service takes them."""
-    saved, names = saved_checks(target), {_PING: "icmp"} if "ping" in form.values else {}
-    ports = _typed_ports(form.values.get("ports", ""))
-    replaced = _find_replaced([f"{_NEW_PORTS}{port}-" for port in ports], saved)
-    for port in ports:
-        if not _is_port(port):
-            form.refuse("ports", "ports_wrong")
-            continue
-        prefix = f"{_NEW_PORTS}{port}-"
-        names[prefix] = f"tcp:{port}"
-        if prefix in replaced:
-            _hand_on_options(form, prefix, replaced[prefix], format_options(saved[replaced[prefix]]))
-        elif prefix not in saved:
-            _hand_on_options(form, prefix, _NEW_PORTS, {})
+    saved = saved_checks(target)
+    names = {f"{kind}-": kind for kind, field in CHECKBOXES.items() if field in form.values}
+    for kind in PORT_FIELDS:
+        names |= _read_ports(form, kind, saved)
     for prefix in _page_prefixes(form, saved):
         fields = "" if prefix == _FIRST_PAGE else prefix
         if prefix in saved and f"{fields}web" not in form.values:
@@ -110,7 +108,7 @@ def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> l
         elif page:
             names[prefix] = page.whole_name
     checks = [read_check(form, one, name, saved.get(one), interval_s) for one, name in names.items()]
-    if not checks and form.errors.keys().isdisjoint(("host", "page", "ports")):
+    if not checks and form.errors.keys().isdisjoint(("host", "page", *PORT_FIELDS.values())):
         form.refuse("checks", "check_something")
     elif checks and not any(one["required"] for one in checks):
         form.refuse("checks", "require_something")
@@ -139,11 +137,12 @@ def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:
         folds.append(fold(prefix, "page", page.name if page else ""))
     if not prefixes or prefixes[-1] in saved or values.get(f"{prefixes[-1]}page", "").strip():
         folds.append(fold(_page_prefix(len(prefixes) + 2), "page"))
-    ports = filter(_is_port, _typed_ports(values.get("ports", first_values(target)["ports"])))
-    folds += [fold(f"{_NEW_PORTS}{one}-", "port", f"tcp:{one}") for one in ports] or [
-        fold(_NEW_PORTS, "port")
-    ]
-    return [*folds, fold(_PING, "ping", "icmp")]
+    for kind, field in PORT_FIELDS.items():
+        ports = filter(_is_port, _typed_ports(values.get(field, first_values(target)[field])))
+        folds += [fold(f"{kind}-{one}-", "port", f"{kind}:{one}") for one in ports] or [
+            fold(f"{kind}-", "port")
+        ]
+    return folds + [fold(f"{kind}-", "ping", kind) for kind in CHECKBOXES]
 
 
 def _has_options(form: Form, prefix: str, check: CheckResponse | None) -> bool:
@@ -183,19 +182,29 @@ def _read_page(form: Form, fields: str) -> ParsedCheck | None:
     return page
 
 
+def _read_ports(form: Form, kind: str, saved: dict[str, CheckResponse]) -> dict[str, str]:
+    """The names of the checks in the field of `kind`, by their prefixes. Where as many ports were added as
+    removed, each new one replaces an old one."""
+    typed = {f"{kind}-{port}-": port for port in _typed_ports(form.values.get(PORT_FIELDS[kind], ""))}
+    added = [one for one in typed if one not in saved]
+    removed = [one for one in saved if one.startswith(f"{kind}-") and one not in typed]
+    replaced = dict(zip(added, removed, strict=True)) if len(added) == len(removed) else {}
+    for prefix in added:
+        if not _is_port(typed[prefix]):
+            form.refuse(PORT_FIELDS[kind], "ports_wrong")
+        elif prefix in replaced:
+            _hand_on_options(form, prefix, replaced[prefix], format_options(saved[replaced[prefix]]))
+        else:
+            _hand_on_options(form, prefix, f"{kind}-", {})
+    return {prefix: f"{kind}:{port}" for prefix, port in typed.items() if _is_port(port)}
+
+
 def _typed_ports(text: str) -> list[str]:
     return list(dict.fromkeys(re.findall(r"[^\s,;]+", text)))[: MAX_CHECKS + 1]
 
 
 def _is_port(text: str) -> bool:
     return bool(re.fullmatch("[1-9][0-9]{0,4}", text)) and int(text) <= 65_535  # 8,080 is not 8 and 80
-
-
-def _find_replaced(typed: list[str], saved: dict[str, CheckResponse]) -> dict[str, str]:
-    """The prefix of the port that each new one replaces, where as many were added as removed."""
-    added = [one for one in typed if one not in saved]
-    removed = [one for one in saved if one.startswith(_NEW_PORTS) and one not in typed]
-    return dict(zip(added, removed, strict=True)) if len(added) == len(removed) else {}
 
 
 def _hand_on_options(form: Form, prefix: str, source: str, start: dict[str, str]) -> None:

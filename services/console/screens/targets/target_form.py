@@ -20,6 +20,8 @@ from garant.time import DAY, MINUTE, SECOND, parse_instant
 from services.console.access.people import Role
 from services.console.pages.forms import Form
 from services.console.screens.targets.check_fields import (
+    CHECKBOXES,
+    PORT_FIELDS,
     SCHEMES,
     first_values,
     format_page,
@@ -196,7 +198,9 @@ def _render_form(
         address=f"{address_of(target.target)}/change" if target else "/targets/new",
         start=start,
         ticked={one: f"{_LOCATION}{one}" in values if was_sent else one in chosen for one in locations},
-        ping="ping" in values if was_sent else start["ping"] != "",
+        port_fields=PORT_FIELDS,
+        checkboxes=CHECKBOXES,
+        checked=[one for one in CHECKBOXES.values() if (one in values if was_sent else start[one])],
         intervals=[(str(one), locale.duration(one * 1_000)) for one in _list_intervals(target)],
         folds=folds,
         has_settings=has_settings,
@@ -204,7 +208,7 @@ def _render_form(
         has_options=has_settings or any(one.is_set or (one.kind == "page" and one.check) for one in folds),
         has_wrong_option=has_wrong_setting or any(one.is_open for one in folds),
         groups=[*groups, ("", locale.text("not_public"))],
-        webs=[("https", "https://"), ("http", "http://"), ("", locale.text("no_page"))],
+        webs=[*((one, f"{one}://") for one in SCHEMES), ("", locale.text("no_page"))],
         **(read_trial(request, trial) if trial else {"trial": None}),
     )
 

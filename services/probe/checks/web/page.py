@@ -9,11 +9,11 @@ from typing import NamedTuple
 from services.probe.checks.web import challenges, redirects
 from services.probe.checks.web.body import Body, read_body
 from services.probe.checks.web.client import Client
+from services.probe.checks.web.config import Http
 from services.probe.checks.web.cookies import CookieJar
 from services.probe.checks.web.refresh import refresh_location
 from services.probe.checks.web.response import CheckFailed, Response
 from services.probe.checks.web.url import Url, join_url
-from services.probe.configuration.agents_file import Http
 
 _HEADERS = (
     ("User-Agent", "garant-probe"),

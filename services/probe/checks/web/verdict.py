@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from services.probe.checks.web.config import Http
 from services.probe.checks.web.page import Page, accepts_status, has_text_rules, needs_no_body
 from services.probe.checks.web.redirects import leads_to_maintenance
 from services.probe.checks.web.response import CheckFailed
 from services.probe.checks.web.text import BodyText
-from services.probe.configuration.agents_file import Http
 
 
 def judge_page(config: Http, page: Page) -> str | None:

@@ -1,0 +1,114 @@
+"""An HTTP check as the agents' file has it: which page to get, and what counts as up."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from pydantic import AfterValidator, BeforeValidator, model_validator
+
+from services.probe.checks.fields import Host, Port, Query, Seconds, StrictModel, between
+from services.probe.checks.request_headers import Headers, RequestHeader
+from shared.targets import check_options as rules
+from shared.targets.checks import read_path, shorten_path
+from shared.targets.kinds import KINDS
+
+
+def _as_texts(value: Any) -> Any:
+    if isinstance(value, dict):
+        raise ValueError('is no text; put it in quotes, like \'"status":"ok"\'')
+    texts = tuple(value) if isinstance(value, list | tuple) else (value,)
+    if len(texts) > rules.MAX_TEXTS:
+        raise ValueError(f"{len(texts)} texts are too many; at most {rules.MAX_TEXTS}")
+    return texts
+
+
+Texts = Annotated[
+    tuple[Annotated[str, AfterValidator(rules.read_body_text)], ...],
+    BeforeValidator(_as_texts, json_schema_input_type=str | list[str]),
+]
+
+
+class Http(StrictModel):
+    """A GET; check name "http:/PATH" or "https:/PATH".
+
+    A port other than the usual one is part of the name: "http:8080/health". A query never is.
+    """
+
+    kind: Literal["http", "https"]
+    port: Port | None = None
+    path: Annotated[str, AfterValidator(read_path)] = "/"
+    host: Host | None = None
+    status: Annotated[str, AfterValidator(rules.read_statuses)] = "200-399"
+    certificate_days: Annotated[int, between(0, rules.MAX_CERTIFICATE_DAYS)] = 14
+    ca_file: str | None = None
+    ca_pem: Annotated[str, AfterValidator(rules.read_certificates)] | None = None
+    """The certificates themselves, in place of `ca_file`."""
+    contains: Texts = ()
+    not_contains: Texts = ()
+    follow_redirects: bool | None = None
+    headers: Headers = ()
+    required: bool = True
+    timeout_s: Seconds | None = None
+    query: Query | None = None
+
+    @model_validator(mode="after")
+    def _coherent(self) -> Http:
+        if self.ca_file and self.ca_pem:
+            raise ValueError("give only one of `ca_file` and `ca_pem`")
+        if text := rules.find_contradiction(self.contains, self.not_contains):
+            raise ValueError(f"{text[:60]!r} is both required and forbidden, so the check is never up")
+        return self
+
+    @property
+    def usual_port(self) -> int:
+        """80 or 443."""
+        return KINDS[self.kind].usual_port
+
+    @property
+    def check(self) -> str:
+        """The name of the check in its results."""
+        return self._name(self.path.partition("?")[0])
+
+    def _name(self, path: str) -> str:
+        port = "" if self.port in (None, self.usual_port) else str(self.port)
+        return f"{self.kind}:{port}{shorten_path(path)}"
+
+    @property
+    def statuses(self) -> tuple[tuple[int, int], ...]:
+        """The inclusive ranges of statuses that mean up."""
+        ranges = []
+        for part in self.status.split(","):
+            low, _, high = part.partition("-")
+            ranges.append((int(low), int(high or low)))
+        return tuple(ranges)
+
+    @property
+    def has_explicit_statuses(self) -> bool:
+        """Whether `status` was given, even if as the default."""
+        return "status" in self.model_fields_set
+
+    @property
+    def follows_redirects(self) -> bool:
+        """Whether redirects are followed. Unless `follow_redirects` says, whoever has given `status` has the
+        first answer judged by it: a redirect to a login page stays down where 200 is asked for."""
+        return not self.has_explicit_statuses if self.follow_redirects is None else self.follow_redirects
+
+    def request_headers(self) -> tuple[RequestHeader, ...]:
+        """The headers to send, with their secrets as they are now. Raises SecretUnavailable."""
+        return tuple(header.resolve() for header in self.headers)
+
+    def locate(self, host: str) -> tuple[str, int]:
+        """The host and port to probe, for a target at `host`."""
+        return self.host or host, self.port or self.usual_port
+
+    def list_instances(self, host: str) -> list[str]:
+        """How this check of `host` may be written as a target of blackbox_exporter, the usual way first."""
+        address, port = f"[{host}]" if ":" in host else host, self.port or self.usual_port
+        instances = []
+        for server in [address] * (port == self.usual_port) + [f"{address}:{port}"]:
+            instances.append(f"{self.kind}://{server}{self.path}")
+            if self.path == "/":
+                instances.append(f"{self.kind}://{server}")
+            if self.kind == "http":  # the exporter's default; without a path it would be a ping or a port
+                instances.append(server + self.path)
+        return instances
