@@ -97,6 +97,7 @@ LAYERS = {
         "settings",  # it builds the rules, limits and choices of the subjects below
         *("imports", "restore", "stripe_sync", "statements"),
     ),
+    "services/probe": ("metrics", "checks", "configuration", "prometheus", "results"),
     "services/support": (
         *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
         *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),
