@@ -8,7 +8,6 @@ from contextlib import suppress
 from typing import Any, Literal
 
 from msgspec import Struct
-from shared.targets.kinds import KINDS, list_kinds
 
 from garant.client.reading import takes_json
 from garant.client.status.checks import CheckResponse
@@ -19,6 +18,7 @@ from services.console.screens.targets.check_options import format_options, read_
 from shared.targets.address import check_of_address
 from shared.targets.check_options import COMMON_OPTIONS
 from shared.targets.checks import ParsedCheck, parse_check
+from shared.targets.kinds import KINDS, list_kinds
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.urls import read_url
 
