@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 import click
+from shared.contracts.refusals import ignore_refusal
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_table
@@ -68,14 +69,11 @@ def budget(
 
 
 def _read(endpoint: Endpoint[list[_Row]], query: dict[str, Any], shows_all: bool) -> list[_Row]:
-    try:
+    with ignore_refusal(404):
         if shows_all:
             return STATUS.read_all(endpoint, **query)
         return STATUS.call(endpoint, **query, limit=_SHOWN_MOST + 1)
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        raise OperatorError("This status service has no error budgets yet. Upgrade it.") from None
+    raise OperatorError("This status service has no error budgets yet. Upgrade it.")
 
 
 def _print_causes(causes: list[BudgetCause], shows_all: bool) -> None:

@@ -6,20 +6,18 @@ from collections.abc import Collection
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.imports import GET_IMPORT_SETTINGS
+from shared.contracts.refusals import ignore_refusal
 from shared.customer_import.sheet import SheetOptions
 
 
 def fetch_options(billing: ServiceClient, headers: Collection[str]) -> SheetOptions:
     """The time zone, and the mapping remembered for these headers. A sheet that gains a column keeps its
     mapping. Raises RequestRefused."""
-    try:
+    with ignore_refusal(404):
         settings = billing.call(GET_IMPORT_SETTINGS)
-    except RequestRefused as error:
-        if error.status != 404:
-            raise
-        return SheetOptions()  # billing has not been upgraded yet
-    fitting = [one for one in settings.mappings if set(one.headers) <= set(headers)]
-    if not fitting:
-        return SheetOptions(settings.zone)
-    best = max(fitting, key=lambda one: len(one.headers))
-    return SheetOptions(settings.zone, dict(best.columns), best.price_per)
+        fitting = [one for one in settings.mappings if set(one.headers) <= set(headers)]
+        if not fitting:
+            return SheetOptions(settings.zone)
+        best = max(fitting, key=lambda one: len(one.headers))
+        return SheetOptions(settings.zone, dict(best.columns), best.price_per)
+    return SheetOptions()  # billing has not been upgraded yet

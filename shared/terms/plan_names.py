@@ -4,24 +4,19 @@ from __future__ import annotations
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
+from shared.contracts.refusals import ignore_refusal
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:
     """The plans of the terms of today and of later dates. Raises RequestRefused and TokenMissing."""
-    try:
+    with ignore_refusal(404):  # billing is of a release without plans
         return [one.plan for one in billing.call(LIST_PLANS)]
-    except RequestRefused as refusal:
-        if refusal.status == 404:  # billing is of a release without plans
-            return []
-        raise
+    return []
 
 
 def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
     """Whether a plan, or with None the base of the terms, promises uptime on a date. Raises like
     `fetch_plans`."""
-    try:
+    with ignore_refusal(404):
         return billing.call(GET_UPTIME_PROMISE, plan=plan, on=day).promised_percent is not None
-    except RequestRefused as refusal:
-        if refusal.status == 404:
-            return True
-        raise
+    return True

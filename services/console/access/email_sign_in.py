@@ -14,6 +14,7 @@ import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import SUPPORT, RequestRefused
 from garant.client.support import staff
@@ -38,13 +39,10 @@ def _as_person(member: staff.StaffMember) -> Person:
 
 async def _refresh(session: Session) -> Session | None:
     body = {"secret": session.id}
-    try:
+    with ignore_refusal(404):
         found = await asyncio.to_thread(lambda: _SUPPORT.call(staff.CHECK_STAFF_SESSION, body=body))
-    except RequestRefused as refusal:
-        if refusal.status == 404:
-            return None
-        raise
-    return structs.replace(session, person=_as_person(found))
+        return structs.replace(session, person=_as_person(found))
+    return None
 
 
 async def check_at_support(request: Request) -> None:

@@ -6,6 +6,8 @@ from collections.abc import Callable, Collection
 from functools import cache
 from typing import Any, TypeVar
 
+from shared.contracts.refusals import ignore_refusal
+
 from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
 from garant.client.batch import GET_BATCH, BatchedResponse
 from garant.client.endpoint import Endpoint
@@ -75,14 +77,11 @@ class Batch:
         return lambda: self._request.unless_away(pick)
 
     def _send(self) -> list[BatchedResponse | RequestRefused]:
-        try:
-            responses = self._service.call(GET_BATCH, get=self._addresses)
-        except RequestRefused as refusal:
-            if refusal.status != 404:  # an older service has no such route
-                raise
-            return [self._send_alone(address) for address in self._addresses]
         name = self._service.name
-        return [one if one.status < 300 else read_refusal(name, one.status, one.body) for one in responses]
+        with ignore_refusal(404):  # an older service has no such route
+            found = self._service.call(GET_BATCH, get=self._addresses)
+            return [one if one.status < 300 else read_refusal(name, one.status, one.body) for one in found]
+        return [self._send_alone(address) for address in self._addresses]
 
     def _send_alone(self, address: str) -> BatchedResponse | RequestRefused:
         try:

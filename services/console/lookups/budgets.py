@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
+from shared.contracts.refusals import ignore_refusal
+
 from garant.client import RequestRefused, ServiceClient
 from garant.client.endpoint import Endpoint
 from garant.client.status.budgets import Budget, BudgetCause
@@ -31,12 +33,9 @@ def fetch_budgets(
     status: ServiceClient, endpoint: Endpoint[list[_Row]], *ids: str, **query: Any
 ) -> list[_Row] | None:
     """None where the status service has none to give."""
-    try:
+    with ignore_refusal(*NO_BUDGETS):
         return status.call(endpoint, *ids, **query)
-    except RequestRefused as refusal:
-        if refusal.status not in NO_BUDGETS:
-            raise
-        return None
+    return None
 
 
 def address_of_cause(cause: BudgetCause) -> str:

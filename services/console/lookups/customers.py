@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from threading import Lock
 from typing import Any
 
+from shared.contracts.refusals import ignore_refusal
+
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
@@ -67,21 +69,14 @@ class Customers:
 
     def read_accounts(self, accounts: list[str]) -> dict[str, Account]:
         """The contacts and open tickets of up to 100 accounts."""
-        try:
-            rows = self._support.call(LIST_ACCOUNTS, account=accounts)
-        except RequestRefused as refusal:
-            if refusal.status != 422:  # an older support has no such filter
-                raise
-            rows = self._support.read_all(LIST_ACCOUNTS)
-        return {row.account: row for row in rows}
+        with ignore_refusal(422):  # an older support has no such filter
+            return {row.account: row for row in self._support.call(LIST_ACCOUNTS, account=accounts)}
+        return {row.account: row for row in self._support.read_all(LIST_ACCOUNTS)}
 
     def _list_ids(self, text: str) -> list[str]:
-        try:
+        with ignore_refusal(404):  # an older support has no such route
             return self._support.call(LIST_ACCOUNT_IDS, search=text)
-        except RequestRefused as refusal:
-            if refusal.status != 404:  # an older support has no such route
-                raise
-            return [row.account for row in self._support.read_all(LIST_ACCOUNTS, search=text)]
+        return [row.account for row in self._support.read_all(LIST_ACCOUNTS, search=text)]
 
     def _read_all_names(self, text: str) -> dict[str, str]:
         try:

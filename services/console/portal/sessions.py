@@ -9,6 +9,7 @@ import secrets
 from hashlib import sha256
 
 from msgspec import Struct
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.support.portal import CHECK_SESSION
@@ -49,12 +50,8 @@ class Session(Struct, frozen=True):
 
 def check_session(support: ServiceClient, secret: str) -> Session | None:
     """The session with this secret; None where there is none, or no longer. Raises RequestRefused."""
-    if not SECRET.fullmatch(secret):
-        return None
-    try:
-        found = support.call(CHECK_SESSION, body={"secret": secret})
-    except RequestRefused as refusal:
-        if refusal.status == 404:
-            return None
-        raise
-    return Session(secret, Contact(found.contact, found.account, found.name, found.language))
+    if SECRET.fullmatch(secret):
+        with ignore_refusal(404):
+            found = support.call(CHECK_SESSION, body={"secret": secret})
+            return Session(secret, Contact(found.contact, found.account, found.name, found.language))
+    return None

@@ -14,6 +14,7 @@ from urllib.parse import quote, urlencode
 import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
@@ -72,13 +73,10 @@ def show_link(request: Visitor) -> Response:
 @ROUTES.post("/sign-in/link")
 def use_link(request: Visitor) -> Response:
     """Starts a session in this browser, whichever one asked for the link."""
-    secret = _LINK_SECRET.search(request.form.values.get("link", ""))
-    try:
-        started = secret and request.support.call(START_SESSION, body={"secret": secret[0]})
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        started = None
+    started = None
+    if secret := _LINK_SECRET.search(request.form.values.get("link", "")):
+        with ignore_refusal(404):
+            started = request.support.call(START_SESSION, body={"secret": secret[0]})
     if not started:
         return _show_form(request, "/", is_link_refused=True)
     with suppress(RequestRefused):  # the link is used up, so the new session must reach the browser

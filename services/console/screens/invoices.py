@@ -8,6 +8,7 @@ from typing import Any, Literal
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import LedgerEntryResponse
@@ -112,12 +113,9 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
 
 
 def _read_waivers(request: StaffRequest, subscription: str) -> list[LedgerEntryResponse]:
-    try:
+    with ignore_refusal(404):
         return request.billing.call(LIST_WAIVERS, subscription)
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return []  # during an upgrade, from a billing service that has none yet
+    return []  # during an upgrade, from a billing service that has none yet
 
 
 @SCREEN.post("/next/{subscription}/final", Role.BILLING)
@@ -171,14 +169,10 @@ def issue(request: StaffRequest, subscription: str) -> Response:
 @SCREEN.get("/waiting")
 def show_waiting(request: StaffRequest, after: str = "") -> Response:
     """The invoices for billing periods that began before an import: another system may have issued them."""
-    try:
+    summary, waiting = WaitingSummaryResponse(subscriptions=0, terms=0, totals=[]), []
+    with ignore_refusal(404):  # during an upgrade, from an older billing service
         summary = request.billing.call(GET_WAITING_SUMMARY)
         waiting = request.billing.call(LIST_WAITING_INVOICES, after=after, limit=_SHOWN_MOST + 1)
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        # During an upgrade, from an older billing service.
-        summary, waiting = WaitingSummaryResponse(subscriptions=0, terms=0, totals=[]), []
     more = urlencode({"after": waiting[-2].subscription}) if len(waiting) > _SHOWN_MOST else ""
     request.customers.read_names(one.account for one in waiting)
     totals = [request.locale.money(one.total, one.currency) for one in summary.totals]
@@ -199,18 +193,14 @@ def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced
     form = request.form
     which = {"all": True} if "all" in form.values else {"subscription": form.values.get("subscription", "")}
     endpoint = RELEASE_WAITING if decision == "release" else MARK_INVOICED_ELSEWHERE
-    try:
+    with ignore_refusal(404, 409):
         decided = request.billing.call(endpoint, body={**which, "terms": form.values.get("terms", "")})
-    except RequestRefused as refusal:
-        if refusal.status not in (404, 409):
-            raise
-        form.refuse("decision", "waiting_changed")
-        return show_waiting(request)
-    request.announce("invoices")
-    invoices = request.locale.count("invoices", decided.terms)
-    return request.redirect(
-        "/invoices/waiting", request.locale.text(f"decided_{decision}", invoices=invoices)
-    )
+        request.announce("invoices")
+        invoices = request.locale.count("invoices", decided.terms)
+        notice = request.locale.text(f"decided_{decision}", invoices=invoices)
+        return request.redirect("/invoices/waiting", notice)
+    form.refuse("decision", "waiting_changed")
+    return show_waiting(request)
 
 
 @SCREEN.get("/credit-notes")

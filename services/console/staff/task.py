@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from msgspec import Struct
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.endpoint import Endpoint
@@ -31,9 +32,6 @@ class Task(Struct, frozen=True):
 
 def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
     """The service's answer; None from an older release that does not know the request."""
-    try:
+    with ignore_refusal(*IF_OFFERED):
         return service.call(endpoint, *ids, **query)
-    except RequestRefused as refusal:
-        if refusal.status not in IF_OFFERED:
-            raise
-        return None
+    return None

@@ -17,6 +17,7 @@ from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
 from garant.events import TermsPublished
 from garant.terms import BUILT_IN, Allowances, Interval, Plan, Terms
+from shared.contracts.refusals import ignore_refusal
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms.fields import kinds
@@ -183,11 +184,8 @@ def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange
 
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
     """Raises RequestRefused with the reason for which the status service would refuse to publish a draft."""
-    try:
+    with ignore_refusal(404, 405):  # an older service checks only when it publishes
         status.call(CHECK_TERMS, body=request_body(draft))
-    except RequestRefused as refusal:
-        if refusal.status not in (404, 405):  # an older service checks only when it publishes
-            raise
 
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:

@@ -15,6 +15,7 @@ from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.subscriptions import GET_QUOTA_MISMATCH, QuotaMismatchResponse
 from garant.money import UNITS_PER_EURO
 from garant.terms import QuotaTerms
+from shared.contracts.refusals import ignore_refusal
 
 _MIN_EUROS, _MAX_EUROS = 200, 50_000
 """The annual fee for an hour of support is plausible between these."""
@@ -55,9 +56,6 @@ def fetch_quota_mismatch(
     """The mismatch that a subscription, given as the body of a request, would have from the date `on`.
     Raises RequestRefused and TokenMissing."""
     query = {name: subscription.get(name) for name in ("price", "currency", "term", "starts_on", "plan")}
-    try:
+    with ignore_refusal(404, 422):  # an older billing, or values that saving will refuse
         return billing.call(GET_QUOTA_MISMATCH, **query, on=on)
-    except RequestRefused as refusal:
-        if refusal.status not in (404, 422):  # an older billing, or values that saving will refuse
-            raise
-        return None
+    return None

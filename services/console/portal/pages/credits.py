@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from fastapi import APIRouter
 from fastapi.responses import Response
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
 from garant.client.billing.portal import (
@@ -61,15 +62,11 @@ def show(request: CustomerRequest, credit: str) -> Response:
 @ROUTES.post("/{credit:path}/claim")
 def claim(request: CustomerRequest, credit: str) -> Response:
     """Billing records one claim for a credit, however often it is asked."""
-    try:
-        request.billing.call(
-            CLAIM_OWN_CREDIT, *request.own_ids(credit), body={"contact": request.contact.contact}
-        )
-    except RequestRefused as refusal:
-        if refusal.status != 409:
-            raise
-        return request.redirect(address_of(credit))  # its last day is over, and the page says what to do
-    return request.redirect(address_of(credit), request.locale.text("claim_received"))
+    with ignore_refusal(409):
+        body = {"contact": request.contact.contact}
+        request.billing.call(CLAIM_OWN_CREDIT, *request.own_ids(credit), body=body)
+        return request.redirect(address_of(credit), request.locale.text("claim_received"))
+    return request.redirect(address_of(credit))  # its last day is over, and the page says what to do
 
 
 def _history(record: OwnCreditRecord) -> list[tuple[str, str, OwnEntry | None]]:

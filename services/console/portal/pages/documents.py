@@ -11,6 +11,7 @@ from threading import Lock
 
 from fastapi import APIRouter
 from fastapi.responses import Response
+from shared.contracts.refusals import ignore_refusal
 from starlette.exceptions import HTTPException
 
 from garant.client import RequestRefused
@@ -44,12 +45,9 @@ def download_invoice(request: CustomerRequest, number: str) -> Response:
 
 @ROUTES.get("/statements")
 def show_statements(request: CustomerRequest) -> Response:
-    try:
+    found = []
+    with ignore_refusal(404):  # which is the answer for an account without a subscription
         found = request.billing.call(LIST_OWN_STATEMENTS, *request.own_ids())
-    except RequestRefused as refusal:
-        if refusal.status != 404:  # which is the answer for an account without a subscription
-            raise
-        found = []
     statements = [(date.fromisoformat(f"{one.month}-01"), one) for one in found]
     return request.render("statements.html", statements=statements)
 

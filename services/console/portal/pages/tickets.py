@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
@@ -81,12 +82,9 @@ def download(request: CustomerRequest, ticket: str, email: str, number: int) -> 
 
 def ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:
     """None where the status service has never heard of the account, or is too old for the request."""
-    try:
+    with ignore_refusal(404):
         return request.status.call(endpoint, *request.own_ids(*ids), **query)
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return None
+    return None
 
 
 def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:

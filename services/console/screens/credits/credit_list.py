@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
+from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
 from garant.client.billing.credits import (
@@ -72,12 +73,9 @@ def show(
 
 
 def _read_statuses(request: RequestContext) -> tuple[str, ...]:
-    try:
+    with ignore_refusal(404):
         return tuple(request.billing.call(LIST_CREDIT_STATUSES))
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return STATUSES  # billing is of an earlier release
+    return STATUSES  # billing is of an earlier release
 
 
 @SCREEN.post("/claim", Role.BILLING)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from shared.contracts.refusals import ignore_refusal
+
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
 from services.console.pages.renderer import read_locale
@@ -34,9 +36,6 @@ def comes_from_stripe(request: RequestContext, id: str) -> bool:
 
 def unless_missing(call: Callable[[], T]) -> T | None:
     """The result of a call; None where the service does not know the customer or, being older, the route."""
-    try:
+    with ignore_refusal(404):
         return call()
-    except RequestRefused as refusal:
-        if refusal.status != 404:
-            raise
-        return None
+    return None

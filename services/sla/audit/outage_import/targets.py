@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
+from shared.contracts.refusals import ignore_refusal
+
 from garant.client import RequestRefused, ServiceClient
 from garant.client.status.targets import GET_TARGET, LIST_TARGETS
 from services.sla.audit.outage_import.problems import Problem
@@ -47,12 +49,9 @@ def read_known_targets(status: ServiceClient) -> KnownTargets:
     """The targets that the status service knows. Raises RequestRefused."""
 
     def exists(typed: str) -> bool:
-        try:
+        with ignore_refusal(404):
             return bool(re.fullmatch(TARGET, typed) and status.call(GET_TARGET, typed))
-        except RequestRefused as refusal:
-            if refusal.status != 404:
-                raise
-            return False
+        return False
 
     listed = status.read_all(LIST_TARGETS)
     hosts = {one.target: one.host for one in listed if one.host}
