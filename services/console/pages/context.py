@@ -6,6 +6,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from datetime import date
 from functools import cache, cached_property
 from typing import Any, TypeVar
 from urllib.parse import quote, unquote
@@ -76,6 +77,11 @@ class PageContext(ABC):
     def named_zone(self) -> str:
         """The time zone where pages name it, since people may live elsewhere; "" for the built-in one."""
         return "" if self.zone == BUILT_IN.zone else self.zone
+
+    @property
+    def today(self) -> date:
+        """The date of `now` in `zone`."""
+        return local_date(self.now, self.zone)
 
     @property
     def path(self) -> str:

@@ -40,6 +40,7 @@ from garant.client.support.notifications import LIST_INVOICE_EMAILS
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
 from services.console.access.people import Role
+from services.console.pages.paging import cut_page
 from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext, StaffRequest
@@ -62,10 +63,7 @@ def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
     invoices = request.billing.call(
         LIST_INVOICES, search=search or None, after=before or None, newest_first=True, limit=_SHOWN_MOST + 1
     )
-    more = ""
-    if len(invoices) > _SHOWN_MOST:
-        invoices = invoices[:_SHOWN_MOST]
-        more = urlencode({"q": search, "before": invoices[-1].number})
+    invoices, more = cut_page(invoices, _SHOWN_MOST, lambda last: {"q": search, "before": last.number})
     request.customers.read_names(one.account for one in invoices)
     return request.render("list.html", invoices=invoices, search=search, more=more, is_first_page=not before)
 
@@ -74,12 +72,11 @@ def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
 def show_next(request: StaffRequest, after: str = "") -> Response:
     """The invoices of the coming month as they would be issued now, and those that wait for approval. Where
     another system issues them: what it is to deduct, and why it does not have that yet."""
-    through = local_date(request.now, request.zone) + timedelta(days=_DAYS_AHEAD)
+    through = request.today + timedelta(days=_DAYS_AHEAD)
     drafts = request.billing.call(LIST_DRAFTS, through=through, after=after, limit=_DRAFTS_MOST + 1)
-    more = ""
-    if len(drafts) > _DRAFTS_MOST:
-        drafts = drafts[:_DRAFTS_MOST]
-        more = urlencode({"after": f"{drafts[-1].term_start}/{drafts[-1].subscription}"})
+    drafts, more = cut_page(
+        drafts, _DRAFTS_MOST, lambda last: {"after": f"{last.term_start}/{last.subscription}"}
+    )
     transfers = request.billing.call(LIST_TRANSFERS, waiting=True, limit=_SHOWN_MOST)
     request.customers.read_names([one.account for one in drafts] + [one.account for one in transfers])
     return _render(
@@ -97,7 +94,7 @@ def show_next(request: StaffRequest, after: str = "") -> Response:
 def show_draft(request: StaffRequest, subscription: str) -> Response:
     """The next invoice of a subscription as it would be issued now."""
     account = request.billing.call(GET_SUBSCRIPTION, subscription).account
-    in_a_year = local_date(request.now, request.zone) + timedelta(days=366)
+    in_a_year = request.today + timedelta(days=366)
     drafts = request.billing.call(LIST_DRAFTS, account=account, through=in_a_year, limit=1_000)
     draft = next((one for one in drafts if one.subscription == subscription), None)
     rises = (one.amount for one in (draft.lines if draft else ()) if one.kind == "price-settlement")
@@ -150,7 +147,7 @@ def waive(request: StaffRequest, subscription: str) -> Response:
 @SCREEN.post("/next/{subscription}", Role.BILLING)
 def issue(request: StaffRequest, subscription: str) -> Response:
     """Issues the invoice now, and those of all other terms that have begun."""
-    today = local_date(request.now, request.zone).isoformat()
+    today = request.today.isoformat()
     with request.form.sending():
         through = max(today, request.form.values.get("term_start", today))
         body = {"through": through, "subscription": subscription}
@@ -207,10 +204,7 @@ def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced
 def show_credit_notes(request: StaffRequest, before: str = "") -> Response:
     """The credit notes, the newest first."""
     notes = request.billing.call(LIST_CREDIT_NOTES, after=before, newest_first=True, limit=_SHOWN_MOST + 1)
-    more = ""
-    if len(notes) > _SHOWN_MOST:
-        notes = notes[:_SHOWN_MOST]
-        more = urlencode({"before": notes[-1].number})
+    notes, more = cut_page(notes, _SHOWN_MOST, lambda last: {"before": last.number})
     request.customers.read_names(one.account for one in notes)
     return request.render("credit_notes.html", notes=notes, more=more, is_first_page=not before)
 
@@ -219,10 +213,7 @@ def show_credit_notes(request: StaffRequest, before: str = "") -> Response:
 def show_undelivered(request: StaffRequest, after: str = "") -> Response:
     """The invoices and credit notes whose email did not arrive, the oldest first."""
     documents = request.billing.call(LIST_UNDELIVERED, after=after, limit=_SHOWN_MOST + 1)
-    more = ""
-    if len(documents) > _SHOWN_MOST:
-        documents = documents[:_SHOWN_MOST]
-        more = urlencode({"after": documents[-1].number})
+    documents, more = cut_page(documents, _SHOWN_MOST, lambda last: {"after": last.number})
     request.customers.read_names(one.account for one in documents)
     return request.render("undelivered.html", documents=documents, more=more, is_first_page=not after)
 

@@ -24,7 +24,6 @@ from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
-from shared.calendar import local_date
 
 ROUTES = APIRouter(prefix="/credits")
 
@@ -53,7 +52,7 @@ def show(request: CustomerRequest, credit: str) -> Response:
     return request.render(
         "credit.html",
         account=account,
-        has_ended=ends_on is not None and ends_on <= local_date(request.now, request.zone),
+        has_ended=ends_on is not None and ends_on <= request.today,
         history=_history(record),
         **add_explanation(request, record),
     )

@@ -15,7 +15,7 @@ from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import ask_status, read_tickets
-from shared.calendar import local_date, month_of
+from shared.calendar import month_of
 from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import is_for_month, period_dates
 
@@ -26,7 +26,7 @@ MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$")]
 
 @ROUTES.get("/")
 def show_present(request: CustomerRequest) -> Response:
-    return _render(request, month_of(local_date(request.now, request.zone)))
+    return _render(request, month_of(request.today))
 
 
 @ROUTES.get("/months/{month}")
@@ -35,7 +35,7 @@ def show_month(request: CustomerRequest, month: MonthName) -> Response:
 
 
 def _render(request: CustomerContext, month: date) -> Response:
-    today = local_date(request.now, request.zone)
+    today = request.today
     name, is_present = f"{month:%Y-%m}", month == month_of(today)
     if month > today:
         raise HTTPException(404)

@@ -8,14 +8,13 @@ from typing import Any
 from garant.client.billing.credits import CLAIM_CREDIT
 from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext
-from shared.calendar import local_date
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:
     """What the form says of a claim that can be made from `first_day` on, and is late after `last_day`."""
     form = request.form
     asked_on, reason = form.day("asked_on"), read_reason(form, "reason", required=False)
-    if asked_on and asked_on > local_date(request.now, request.zone):
+    if asked_on and asked_on > request.today:
         form.refuse("asked_on", "claim_in_future")
     elif asked_on and first_day and asked_on < first_day:
         form.refuse("asked_on", "claim_too_early", day=request.locale.short_day(first_day))

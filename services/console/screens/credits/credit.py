@@ -76,7 +76,7 @@ def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
     return request.render(
         "credit.html",
         history=_history(record),
-        today=local_date(request.now, request.zone).isoformat(),
+        today=request.today.isoformat(),
         granted_on=local_date(parse_instant(record.booked_at), request.zone),
         left=format_amount(parse_amount(record.open) + parse_amount(record.written_off)),
         link=None if link is None else link_address(request.console, link.number),

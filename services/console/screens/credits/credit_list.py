@@ -18,13 +18,13 @@ from garant.client.billing.credits import (
 )
 from garant.money import format_amount, parse_amount
 from services.console.access.people import Role
+from services.console.pages.paging import cut_page
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
-from shared.calendar import local_date
 from shared.terms.credit_periods import period_dates
 
 STATUSES = ("held", "open", "deducted")
@@ -53,16 +53,13 @@ def show(
     )
     request.customers.read_names(one.account for one in credits)
     filters = {name: value for name, value in (("q", search), ("account", account)) if value}
-    more = ""
-    if len(credits) > most:
-        credits = credits[:most]
-        more = urlencode({**filters, "status": status, "before": credits[-1].number})
+    credits, more = cut_page(credits, most, lambda last: {**filters, "status": status, "before": last.number})
     return request.render(
         "list.html",
         credits=credits,
         chosen=status,
         statuses=statuses,
-        today=local_date(request.now, request.zone).isoformat(),
+        today=request.today.isoformat(),
         total=_total(credits),
         search=search,
         account=account,

@@ -41,7 +41,7 @@ from services.console.lookups.budgets import NO_BUDGETS, BudgetWording
 from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import add_months, local_date, month_of
+from shared.calendar import add_months, month_of
 from shared.locales.postal_address import format_address
 from shared.user_input.countries import country_names, list_missing_parts
 
@@ -106,7 +106,7 @@ class _Account(Struct, frozen=True):
 @SCREEN.get("/{account}")
 def show(request: StaffRequest, account: str) -> Response:
     """The customer with everything that staff ask about."""
-    today = local_date(request.now, request.zone)
+    today = request.today
     first_month = add_months(month_of(today), -_MONTHS)
     with Batch(request, request.billing) as billing:
         sold = _or_empty(billing.read_all(LIST_SUBSCRIPTIONS, unless=_MISSING, account=account))

@@ -14,7 +14,6 @@ from services.console.screens.customers.customer_rows import SORT_KEYS, build_ro
 from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
-from shared.calendar import local_date
 
 _SHOWN_MOST = 50
 
@@ -23,7 +22,7 @@ _SHOWN_MOST = 50
 def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name") -> Response:
     """The page of customers after the account `after`. `sort` is a column, with "-" for descending order."""
     search, sort = q.strip()[:200], sort if sort.removeprefix("-") in SORT_KEYS else "name"
-    column, today = sort.removeprefix("-"), local_date(request.now, request.zone)
+    column, today = sort.removeprefix("-"), request.today
     names = request.customers.find_all(search)
     # Only the column that decides the order is read for all customers.
     sold = _read_subscriptions(request)() if column in ("plan", "price") else None

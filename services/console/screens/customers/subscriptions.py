@@ -33,7 +33,6 @@ from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, 
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
-from shared.calendar import local_date
 from shared.locales.locale import LANGUAGES
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
@@ -61,7 +60,7 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         "start.html",
         account=account or request.form.values.get("account", ""),
         is_known=bool(account),
-        today=local_date(request.now, request.zone),
+        today=request.today,
         deployments=name_deployments(request),
         terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
         currencies=currencies if found.currency else [("", "–"), *currencies],
@@ -172,7 +171,7 @@ def change(request: StaffRequest, subscription: str) -> Response:
             form.refuse("", "nothing_changed")
         elif "preview" in form.values:
             return _render_change(request, subscription, picker, **_preview(request, subscription, dated))
-        elif "plan" in body and effective_on < str(local_date(request.now, request.zone)):
+        elif "plan" in body and effective_on < str(request.today):
             preview = _preview(request, subscription, dated)
             _question_credits(request, preview.get("credits", CreditPreview()), before.currency)
             if form.errors:
@@ -269,7 +268,7 @@ def _render(request: RequestContext, template: str, subscription: str, **values:
 
 def _next_term(request: RequestContext, subscription: str) -> str:
     """When the next term begins; today where none does."""
-    today = local_date(request.now, request.zone)
+    today = request.today
     draft = request.billing.call(GET_NEXT_INVOICE, subscription)
     days = (draft.term_start, draft.term_end) if draft else ()
     return next((day for day in days if day > today), today).isoformat()

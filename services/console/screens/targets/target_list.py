@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
 from garant.client.status.targets import GET_PROBING, LIST_TARGETS
+from services.console.pages.paging import cut_page
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, STATES, address_of, summarize_results
 from services.console.staff.request import RequestContext, StaffRequest
@@ -27,10 +27,9 @@ def show(request: StaffRequest, state: str = "", q: str = "", after: int = 0) ->
     )
     counts = request.start(lambda: request.status.call(GET_PROBING).states)() or {}
     targets = listed() or []
-    more = ""
-    if len(targets) > _SHOWN_MOST:
-        targets = targets[:_SHOWN_MOST]
-        more = urlencode({"state": state, "q": q, "after": after + _SHOWN_MOST})
+    targets, more = cut_page(
+        targets, _SHOWN_MOST, lambda _: {"state": state, "q": q, "after": after + _SHOWN_MOST}
+    )
     return request.render(
         "list.html",
         targets=targets,

@@ -92,7 +92,7 @@ def submit(request: StaffRequest) -> Response:
         return _render(request)
     has_region = form.values.get("region", "").strip() and form.values.get("has-support", "own") == "own"
     if then == "holidays" or has_region:  # also for Enter in that field
-        today, home = local_date(request.now, request.zone), request.profile.country or "CH"
+        today, home = request.today, request.profile.country or "CH"
         return _render(request, added=add_public_holidays(form, today, request.locale.language, home))
     with form.sending():
         if then != "remove_plan":
@@ -111,7 +111,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     if _is_first(versions) and "zone" in form.values:
         zone = read_field(form, "zone", ZONE)
     effective_on, typed = form.read("effective_on", read_day), read_terms(form, zone)
-    today = local_date(request.now, request.zone)
+    today = request.today
     if effective_on is not None and effective_on <= today and not _is_first(versions):
         form.refuse("effective_on", "too_early")
     if _is_first(versions) and "built_in_applied" in form.values and not then.startswith("compare"):
@@ -179,7 +179,7 @@ def _render(
         start = msgspec.to_builtins(usual)
     fields = request.form.values or write_fields(start)
     plan, plans = find_open_plan(fields), read_plans(fields)
-    day = suggested = _next_quarter(local_date(request.now, request.zone))
+    day = suggested = _next_quarter(request.today)
     with suppress(UnreadableValue):
         day = read_day(fields.get("effective_on", ""))
     base = {} if plan is None else read_base(fields)

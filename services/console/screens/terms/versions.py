@@ -19,7 +19,6 @@ from services.console.screens.terms.wording import (
     describe_week,
 )
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import local_date
 from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
 from shared.user_input.holiday_lines import date_and_hours
@@ -77,7 +76,7 @@ def _describe_holidays_end(
 ) -> dict[str | None, tuple[str, bool]]:
     """For the base, and each plan that has support of its own: until when holidays are listed, and whether it
     is time to publish more. A list counts until the end of its last year."""
-    soon = local_date(request.now, request.zone) + _HOLIDAYS_NOTICE
+    soon = request.today + _HOLIDAYS_NOTICE
     terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:

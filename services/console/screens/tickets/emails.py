@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from typing import Literal
-from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
 from garant.client.support.inbox import LIST_MESSAGES
 from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
 from services.console.access.people import Role
+from services.console.pages.paging import cut_page
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, name_choices
 from services.console.staff.request import StaffRequest
@@ -34,10 +34,7 @@ def list_received(request: StaffRequest, state: str = "", before: int | None = N
     """The emails that came in, or those of them with one outcome, the newest first."""
     state = state if state in _STATES else ""
     emails = request.support.call(LIST_MESSAGES, state=state or None, before=before, limit=_SHOWN_MOST + 1)
-    more = ""
-    if len(emails) > _SHOWN_MOST:
-        emails = emails[:_SHOWN_MOST]
-        more = urlencode({"state": state, "before": emails[-1].message})
+    emails, more = cut_page(emails, _SHOWN_MOST, lambda last: {"state": state, "before": last.message})
     states = name_choices(request.locale, "became", _STATES)
     return request.render("emails.html", emails=emails, states=states, state=state, more=more, before=before)
 

@@ -87,7 +87,7 @@ def show(request: StaffRequest, ticket: str) -> Response:
         severities=name_choices(request.locale, "severity", SEVERITIES),
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
-        today=local_date(request.now, request.zone),
+        today=request.today,
         mergeable=_list_mergeable(request, details),
         worked=sum(entry.minutes for entry in details.work),
         credit=_find_late_credit(request, details),
@@ -344,9 +344,9 @@ def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
     """The minutes that were typed, at least `least`, and when they were worked: now, or at noon of an earlier
     day."""
     minutes, day = _read_minutes(request, least), request.form.day("day")
-    if day is not None and day > local_date(request.now, request.zone):
+    if day is not None and day > request.today:
         request.form.refuse("day", "in_the_future")
-    is_earlier = day is not None and day != local_date(request.now, request.zone)
+    is_earlier = day is not None and day != request.today
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
     return {"minutes": minutes, "at": format_instant(Instant(at))}
 

@@ -11,6 +11,7 @@ from fastapi.responses import Response
 from garant.client import quote_path
 from garant.client.support.help_desks import GET_HELP_DESKS
 from garant.client.support.tickets import COUNT_TICKETS, LIST_TICKETS
+from services.console.pages.paging import cut_page
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
@@ -56,10 +57,9 @@ def show(
     help_desks = request.start(lambda: call_if_offered(request.support, GET_HELP_DESKS))
     tickets = listed() or []
     request.customers.read_names(ticket.account for ticket in tickets)
-    more = ""
-    if len(tickets) > _SHOWN_MOST:
-        tickets = tickets[:_SHOWN_MOST]
-        more = "?" + urlencode({"view": view, **filters, "before": tickets[-1].ticket})
+    tickets, more = cut_page(
+        tickets, _SHOWN_MOST, lambda last: {"view": view, **filters, "before": last.ticket}
+    )
     return request.render(
         "list.html",
         tickets=tickets,

@@ -61,7 +61,6 @@ from services.console.screens.today.subscription_tasks import (
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task, call_if_offered
-from shared.calendar import local_date
 from shared.profile.region import needs_own_terms
 
 SCREEN = Screen("today", position=0, shortcut="d")
@@ -175,7 +174,7 @@ def show(request: StaffRequest) -> Response:
             *_emails(request, emails),
         ],
     }
-    today = request.locale.weekday_and_day(local_date(request.now, request.zone))
+    today = request.locale.weekday_and_day(request.today)
     return request.render(
         "today.html",
         groups=groups,

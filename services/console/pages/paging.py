@@ -1,0 +1,17 @@
+"""Cuts a list into pages."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TypeVar
+from urllib.parse import urlencode
+
+_Row = TypeVar("_Row")
+
+
+def cut_page(
+    rows: list[_Row], most: int, following: Callable[[_Row], Mapping[str, object]]
+) -> tuple[list[_Row], str]:
+    """The first `most` rows, and the query of the next page, which `following` builds from the last of them.
+    Ask the service for one row more than `most`: without it, the query is empty."""
+    return rows[:most], urlencode(following(rows[most - 1])) if len(rows) > most else ""
