@@ -11,7 +11,7 @@ from cli.audit.credit_totals import describe_credits
 from cli.audit.evidence_check import check
 from cli.audit.open_journal import open_journal
 from cli.commands import signing_keys
-from cli.format1.locations import readable_archive
+from cli.format1.locations import archive_option
 from garant.client import STATUS, RequestRefused
 from garant.client.status.evidence import GET_EVIDENCE, wait_for_evidence
 from garant.client.tokens import TokenMissing
@@ -44,12 +44,7 @@ class _AccountOrCommand(click.Group):
     type=click.Path(dir_okay=False, allow_dash=True),
     help="Write to this file; - is standard output.",
 )
-@click.option(
-    "--archive",
-    metavar="LOCATION",
-    callback=readable_archive,
-    help="Read the journal in this archive instead of Kafka. The file is then unsigned.",
-)
+@archive_option(help="Read the journal in this archive instead of Kafka. The file is then unsigned.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def evidence(account: str, output: str, archive: str | None, as_json: bool) -> None:
     """Write a customer's own history as a replay file.

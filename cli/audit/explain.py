@@ -12,7 +12,7 @@ from msgspec import structs
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
-from cli.format1.locations import readable_archive
+from cli.format1.locations import archive_option
 from cli.local.find_broker import connect_kafka, report_waiting
 from garant.events.codec import encode
 from services.sla.audit.explain.credit_proof import prove_credit
@@ -25,12 +25,7 @@ _WIDTH = 100
 
 @click.command()
 @click.argument("credit")
-@click.option(
-    "--archive",
-    metavar="LOCATION",
-    callback=readable_archive,
-    help="Read probe results that Kafka has deleted from this archive.",
-)
+@archive_option(help="Read probe results that Kafka has deleted from this archive.")
 @click.option(
     "--full-replay", is_flag=True, help="Replay the journal from its beginning, not from a checkpoint."
 )

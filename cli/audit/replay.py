@@ -25,7 +25,7 @@ from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.format1.events import decode_any_line
-from cli.format1.locations import readable_archive
+from cli.format1.locations import archive_option
 from garant.client.status.late_facts import LateFact
 from garant.events import DecodedEntry, ProbeEvent
 from garant.events.codec import (
@@ -64,12 +64,7 @@ class InvalidLine(ValueError):
 @click.command()
 @click.argument("file", required=False)
 @click.option("--kafka", is_flag=True, help="Replay this installation's journal instead of a file.")
-@click.option(
-    "--archive",
-    metavar="LOCATION",
-    callback=readable_archive,
-    help="Replay the journal in this archive instead of a file.",
-)
+@archive_option(help="Replay the journal in this archive instead of a file.")
 @click.option(
     "--from-snapshot",
     is_flag=True,

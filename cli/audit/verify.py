@@ -16,7 +16,7 @@ from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.commands.typed_values import TypedValue
-from cli.format1.locations import readable_archive
+from cli.format1.locations import archive_option
 from garant.errors import OperatorError
 from garant.events.codec import encode
 from services.sla.projections.engine.sla_projection import JournalCorrupted
@@ -47,12 +47,7 @@ _LATEST_STATED = 20
     is_flag=True,
     help="Compare only events since the SLA service's last snapshots.",
 )
-@click.option(
-    "--archive",
-    metavar="LOCATION",
-    callback=readable_archive,
-    help="Read the topics from this archive instead of Kafka.",
-)
+@archive_option(help="Read the topics from this archive instead of Kafka.")
 @click.option(
     "--probe-days",
     type=click.IntRange(min=1),

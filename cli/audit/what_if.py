@@ -22,7 +22,7 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.commands.output import print_json
 from cli.commands.terms import read_terms
-from cli.format1.locations import readable_archive
+from cli.format1.locations import archive_option
 from garant.errors import OperatorError
 from garant.events import TermsPublishedV3
 from garant.money import format_amount
@@ -42,9 +42,7 @@ from shared.user_input.sheets.spreadsheet_output import as_text_cell
 @click.command("what-if")
 @click.argument("terms", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, exists=True), required=False)
-@click.option(
-    "--archive", metavar="LOCATION", callback=readable_archive, help="Use the history in this archive."
-)
+@archive_option(help="Use the history in this archive.")
 @click.option("--plan", metavar="NAME", help="As if every subscription had this plan of the terms.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON with every month and customer.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print the same as CSV, for a spreadsheet.")

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from getpass import getuser
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 
 from cli.commands.typed_values import INSTANT
 from garant.choices import LANGUAGES as _LANGUAGE_CODES
 from garant.client.author import current_author
+
+Value = TypeVar("Value")
 
 
 class _LanguageChoice(click.Choice[str]):
@@ -28,6 +31,14 @@ class _LanguageChoice(click.Choice[str]):
 DEPLOYMENTS = click.Choice(["cloud", "on-premises"])
 LANGUAGES = _LanguageChoice(_LANGUAGE_CODES)
 SEVERITIES = click.Choice(["down", "serious", "moderate", "limited"])
+
+
+def read_option(option: str, read: Callable[[str], Value], typed: str) -> Value:
+    """What `read` makes of the text that was typed for `option`. Raises BadParameter for a ValueError."""
+    try:
+        return read(typed)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint=option) from None
 
 
 def default_author() -> str:

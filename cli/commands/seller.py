@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import click
 
-from cli.commands.options import author_option, json_option
+from cli.commands.options import author_option, json_option, read_option
 from cli.commands.output import format_time, print_fields, print_json, print_table
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.customers import SWISS
@@ -178,10 +178,7 @@ def _read_stored() -> dict[str, Any]:
 def _read_country(text: str) -> str:
     from shared.user_input.countries import read_country
 
-    try:
-        return read_country(text)
-    except ValueError as error:
-        raise click.BadParameter(str(error), param_hint="--country") from None
+    return read_option("--country", read_country, text)
 
 
 def _merge_accounts(accounts: dict[str, str], ibans: tuple[str, ...], default: str) -> dict[str, str]:

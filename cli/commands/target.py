@@ -7,11 +7,11 @@ import json
 import socket
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import click
+from shared.time import format_instant
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_fields, print_json, print_rows, print_table
@@ -43,6 +43,7 @@ from garant.client.status.targets import (
 )
 from garant.errors import OperatorError
 from garant.time import MINUTE, parse_instant
+from shared.clock import wall_clock
 from shared.targets.kinds import CHECK_EXAMPLES
 
 app = click.Group(help="Add, see and check targets; announce maintenance, correct downtime.")
@@ -309,7 +310,7 @@ def announce_maintenance(**announcement: str) -> None:
 
     MAINTENANCE is an id that you choose, like M-7. Another announcement with the same id replaces the first.
     """
-    _publish("MaintenanceAnnounced", **announcement, announced_at=_now())
+    _publish("MaintenanceAnnounced", **announcement, announced_at=format_instant(wall_clock()))
 
 
 @app.command("cancel-maintenance")
@@ -317,7 +318,7 @@ def announce_maintenance(**announcement: str) -> None:
 @click.argument("maintenance")
 def cancel_maintenance(target: str, maintenance: str) -> None:
     """Cancel maintenance, or end it now if it has begun."""
-    _publish("MaintenanceCancelled", target=target, maintenance=maintenance, at=_now())
+    _publish("MaintenanceCancelled", target=target, maintenance=maintenance, at=format_instant(wall_clock()))
 
 
 @app.command("correct")
@@ -340,7 +341,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     warn_of_unmonitored([target])
     STATUS.call(GET_TARGET, target)  # nobody is asked about a target that does not exist
     start, end = (parse_instant(correction[name]) for name in ("starts_at", "ends_at"))
-    if dry_run and not start < end <= parse_instant(_now()) + MINUTE:
+    if dry_run and not start < end <= wall_clock() + MINUTE:
         raise click.BadParameter("it must be after --from, and not in the future", param_hint="--until")
     if start < end:  # else the service refuses it
         review_correction(ObservedSpan(target, start, end, correction["state"]), dry_run=dry_run, yes=yes)
@@ -358,7 +359,3 @@ def _publish(type: str, **fields: Any) -> None:
 
     logs.configure()
     publish_lines([json.dumps({"type": type, **fields}).encode()])
-
-
-def _now() -> str:
-    return datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")

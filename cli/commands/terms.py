@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import date, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
-from cli.commands.options import json_option
+from cli.commands.options import json_option, read_option
 from cli.commands.output import is_interactive, print_fields, print_json, print_table
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
@@ -21,7 +20,6 @@ if TYPE_CHECKING:
     from garant.terms import Terms
     from shared.user_input.holiday_lines import Holiday
 
-Value = TypeVar("Value")
 
 _PLACES = {"effective_on": ("effective_on",), "zone": ("terms", "zone"), "plans": ("terms", "plans")}
 """Where a file has the fields that only the status service can judge."""
@@ -76,15 +74,15 @@ def print_template(
 
     if years and not holidays:
         raise click.UsageError("--years needs --holidays.")
-    shape = _read_option("SHAPE", lambda typed: read_choice(typed, dict.fromkeys(SHAPES, ())), shape)
-    zone = _read_option("--zone", read_zone, zone) if zone else ask_working_zone()
+    shape = read_option("SHAPE", lambda typed: read_choice(typed, dict.fromkeys(SHAPES, ())), shape)
+    zone = read_option("--zone", read_zone, zone) if zone else ask_working_zone()
     terms = shape_terms(shape, zone, KnownProfile(SUPPORT.call).read().currency)
     if holidays and terms.support is None:
         raise click.UsageError(f"--holidays are for support hours, which the shape {shape} has none of.")
     # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
     first_day = add_months(month_of(_today(terms.zone)), 2)
     if effective_on:
-        first_day = _read_option("--effective-on", read_day, effective_on)
+        first_day = read_option("--effective-on", read_day, effective_on)
     found = _list_holidays(holidays, years, first_day) if holidays else []
     draft = _dated_draft(with_holidays(terms, tuple(holiday for holiday, _ in found)), first_day)
     _print_draft(
@@ -104,7 +102,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
     from garant.terms import Terms
     from shared.user_input.terms_values import read_day
 
-    first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
+    first_day = read_option("--effective-on", read_day, effective_on) if effective_on else None
     versions = sorted(STATUS.call(LIST_TERMS, rejected=True), key=lambda one: one.state == "rejected")
     wanted = (
         one for one in versions if (one.state == "in force" if version is None else one.version == version)
@@ -166,22 +164,15 @@ def _list_holidays(
     from shared.terms.drafts import public_holidays
 
     home = KnownProfile(SUPPORT.call).read().country or "CH"
-    region = _read_option(option, lambda text: public_holidays.read_region(text, home), typed)
+    region = read_option(option, lambda text: public_holidays.read_region(text, home), typed)
     years = public_holidays.default_years(first_day, _today(BUILT_IN.zone))
     if typed_years:
-        years = _read_option("--years", public_holidays.read_years, typed_years)
+        years = read_option("--years", public_holidays.read_years, typed_years)
     found = public_holidays.list_public_holidays(region, years, BUILT_IN_SUPPORT.week)
     click.echo(f"{len(found)} holidays of {region.name('en')}, {years[0]} to {years[-1]}.", err=True)
     if not region.subdivision and (parts := public_holidays.list_subdivisions(region.country)):
         click.echo(f"Its regions may have more: name one, like {region.code}-{next(iter(parts))}.", err=True)
     return found
-
-
-def _read_option(option: str, read: Callable[[str], Value], typed: str) -> Value:
-    try:
-        return read(typed)
-    except ValueError as error:
-        raise click.BadParameter(str(error), param_hint=option) from None
 
 
 def _today(zone_name: str) -> date:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -15,6 +16,10 @@ def readable_archive(context: click.Context, _: click.Parameter, location: str |
     if location is None or context.resilient_parsing or not is_old_backup(location):
         return location
     return convert_backup(context, Path(location))
+
+
+archive_option = partial(click.option, "--archive", metavar="LOCATION", callback=readable_archive)
+"""The option of the commands that can read an archive. Call it with the command's own `help`."""
 
 
 def convert_backup(context: click.Context, folder: Path, cut: str | None = None) -> str:

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 import click
 
-from cli.commands.options import author_option
+from cli.commands.options import author_option, read_option
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -43,7 +43,7 @@ def check_zone(zone: str) -> str | None:
     """The name of the zone in --zone; None without one. Raises BadParameter."""
     from services.sla.audit.outage_import.period import read_zone
 
-    return _read("--zone", lambda: read_zone(zone)) if zone else None
+    return read_option("--zone", read_zone, zone) if zone else None
 
 
 def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int, int]:
@@ -53,22 +53,10 @@ def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int
     from shared.user_input.dates import read_moment
 
     name, now = check_zone(zone) or ask_working_zone(), time.time_ns() // 1_000_000
-    start = _read("--observed-from", lambda: read_moment(observed_from, name))
-    end = _read("--observed-until", lambda: read_period_end(observed_until, name, now))
+    start = read_option("--observed-from", lambda typed: read_moment(typed, name), observed_from)
+    end = read_option("--observed-until", lambda typed: read_period_end(typed, name, now), observed_until)
     if not start < end <= now:
         raise click.BadParameter(
             "it must be after --observed-from, and not in the future", param_hint="--observed-until"
         )
     return start, end
-
-
-Value = TypeVar("Value")
-
-
-def _read(option: str, read: Callable[[], Value]) -> Value:
-    from shared.user_input.errors import UnreadableValue
-
-    try:
-        return read()
-    except UnreadableValue as error:
-        raise click.BadParameter(str(error), param_hint=option) from None

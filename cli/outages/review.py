@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -24,6 +23,7 @@ from services.sla.audit.outage_import.run import (
     publish_import,
 )
 from services.sla.audit.outage_import.targets import KnownTargets, read_known_targets
+from shared.clock import wall_clock
 from shared.locales.durations import format_duration
 from shared.runtime import logs
 
@@ -48,13 +48,13 @@ def review_and_import(
     logs.configure()
     spans = _with_ids(spans, known or read_known_targets(STATUS))
     kafka = reach_kafka()
-    preview = preview_import(kafka, BILLING, spans, _now())
+    preview = preview_import(kafka, BILLING, spans, wall_clock())
     if not as_json:
         _print_preview(preview, ignored_columns)
     is_published = bool(preview.plan.corrections) and not dry_run
     if is_published and not yes and not as_json and is_interactive():
         click.confirm("Import this history?", abort=True)
-        if preview_import(kafka, BILLING, spans, _now()).digest != preview.digest:
+        if preview_import(kafka, BILLING, spans, wall_clock()).digest != preview.digest:
             raise OperatorError(
                 "Nothing was imported: the history has changed since this preview. Run it again."
             )
@@ -76,7 +76,7 @@ def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
     logs.configure()
     try:
         billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
-        preview = preview_correction(reach_kafka(), billing, span, _now())
+        preview = preview_correction(reach_kafka(), billing, span, wall_clock())
         print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
     except OperatorError as error:
         if dry_run:
@@ -159,7 +159,3 @@ def _target_as_json(plan: TargetPlan) -> dict[str, Any]:
     ]
     names = ("target", "outages", "down_ms", "new_ms", "replaced_ms")
     return {**{name: getattr(plan, name) for name in names}, "kept": kept, "long_outages": long}
-
-
-def _now() -> int:
-    return time.time_ns() // 1_000_000

@@ -602,7 +602,9 @@ NAMES: dict[str, dict[str, str]] = {
     "cli.commands.invoice": {"cli.deprecated": "print_invoice"},
     "cli.commands.output": {"cli.commands.email": "print_text_record"},
     "cli.commands.report": {"cli.deprecated": "Row"},
+    "cli.commands.terms": {"cli.commands.options": "Value"},
     "cli.local.demo.status_posts": {"cli.deprecated": "post_as_olga"},
+    "cli.outages.options": {"cli.commands.options": "Value"},
     "garant.client.author": {"shared.database.author_column": "author_column"},
     "garant.client.status.checks": {
         "shared.requests.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
