@@ -793,6 +793,7 @@ NAMES: dict[str, dict[str, str]] = {
     "services.console.screens.terms.wording": {
         "shared.terms.fields.kinds": "describe_allowance describe_hours"
     },
+    "services.console.screens.tickets.screen": {"services.console.pages.forms": "name_choices"},
     "services.console.screens.today": {
         "services.console.screens.today.today": "resolve_rejection show skip_step",
         "services.console.staff.task": "Task",

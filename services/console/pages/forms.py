@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import date, datetime
 from decimal import Decimal
@@ -51,6 +51,11 @@ def is_id(text: str) -> bool:
 def local_moment(ms: int, zone_name: str) -> str:
     """An instant as a field for local date and time has it: "2026-12-05T20:00:00"."""
     return f"{datetime.fromtimestamp(ms // 1_000, zone(zone_name)):%Y-%m-%dT%H:%M:%S}"
+
+
+def name_choices(locale: Locale, prefix: str, values: Iterable[str]) -> list[tuple[str, str]]:
+    """The values with their names, for a form: the translations of `{prefix}_{value}`."""
+    return [(value, locale.text(f"{prefix}_{value}")) for value in values]
 
 
 def describe_unreadable(problem: UnreadableValue, locale: Locale) -> str:

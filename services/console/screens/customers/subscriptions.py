@@ -27,6 +27,7 @@ from garant.client.endpoint import Endpoint
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
 from services.console.access.people import Role
+from services.console.pages.forms import name_choices
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.new_ids import check_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of, comes_from_stripe
@@ -62,7 +63,7 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         is_known=bool(account),
         today=request.today,
         deployments=name_deployments(request),
-        terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
+        terms=name_choices(request.locale, "term", _TERMS),
         currencies=currencies if found.currency else [("", "–"), *currencies],
         currency=found.currency or "",
         plans=_name_plans(request),
@@ -334,4 +335,4 @@ def _name_plans(request: RequestContext, current: str | None = None) -> list[tup
 
 
 def name_deployments(request: RequestContext) -> list[tuple[str, str]]:
-    return [(one, request.locale.text(f"deployment_{one}")) for one in DEPLOYMENTS]
+    return name_choices(request.locale, "deployment", DEPLOYMENTS)

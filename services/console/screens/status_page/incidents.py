@@ -7,6 +7,7 @@ from fastapi.responses import Response
 from garant.client import quote_path
 from garant.client.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT
 from garant.client.status.page import GET_PAGE
+from services.console.pages.forms import name_choices
 from services.console.screens.status_page.screen import (
     SCREEN,
     TEXT_MOST,
@@ -31,8 +32,8 @@ def begin(request: StaffRequest, component: Chosen = ()) -> Response:
         "new_incident.html",
         **form_values(request, request.status.call(GET_PAGE)),
         chosen=component,
-        impacts=_names(request, "impact", IMPACTS),
-        statuses=_names(request, "status", STATUSES),
+        impacts=name_choices(request.locale, "impact", IMPACTS),
+        statuses=name_choices(request.locale, "status", STATUSES),
     )
 
 
@@ -67,8 +68,8 @@ def show(request: StaffRequest, incident: str) -> Response:
         texts={one.update: pick(request, one.text) for one in details.updates},
         address=_address(incident),
         chosen=() if request.form.values else details.components,
-        impacts=_names(request, "impact", IMPACTS),
-        statuses=_names(request, "status", STATUSES),
+        impacts=name_choices(request.locale, "impact", IMPACTS),
+        statuses=name_choices(request.locale, "status", STATUSES),
     )
 
 
@@ -106,7 +107,3 @@ def _was_updated_meanwhile(request: RequestContext, incident: str) -> bool:
 
 def _address(incident: str) -> str:
     return f"/status-page/incidents/{quote_path(incident)}"
-
-
-def _names(request: RequestContext, prefix: str, values: tuple[str, ...]) -> list[tuple[str, str]]:
-    return [(value, request.locale.text(f"{prefix}_{value}")) for value in values]

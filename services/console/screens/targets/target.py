@@ -15,7 +15,7 @@ from garant.events import State
 from garant.time import format_instant, parse_instant
 from services.console.access.people import Role
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
-from services.console.pages.forms import local_moment
+from services.console.pages.forms import local_moment, name_choices
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result
@@ -122,5 +122,5 @@ def _render_correction(
         address=address_of(target),
         times={name: at and local_moment(parse_instant(at), request.zone) for name, at in exact.items()},
         exact={name: request.form.values.get(f"{name}_exact", at) for name, at in exact.items()},
-        states=[(one, request.locale.text(f"state_{one}")) for one in _CORRECT_TO],
+        states=name_choices(request.locale, "state", _CORRECT_TO),
     )

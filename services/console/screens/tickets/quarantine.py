@@ -18,8 +18,9 @@ from garant.client.support.inbox import (
     MessageWithText,
 )
 from services.console.access.people import Role
+from services.console.pages.forms import name_choices
 from services.console.screens.tickets.attachments import PICTURES
-from services.console.screens.tickets.screen import SCREEN, SEVERITIES, name_choices, read_customer
+from services.console.screens.tickets.screen import SCREEN, SEVERITIES, read_customer
 from services.console.staff.request import RequestContext, StaffRequest
 
 _ADDRESS = "/tickets/quarantine"

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from garant.time import MINUTE
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.locales.locale import Locale
 
 SCREEN = Screen("tickets", position=1, shortcut="t")
 
@@ -15,11 +12,6 @@ SEVERITIES = ("down", "serious", "moderate", "limited")
 KINDS = ("account", "bug", "global", "unclassified")
 _CLOCK_SKEW_MS = 5 * MINUTE
 """How far somebody's watch may be ahead; within that, support decides."""
-
-
-def name_choices(locale: Locale, prefix: str, values: Iterable[str]) -> list[tuple[str, str]]:
-    """The values with their names, for a form: the translations of `{prefix}_{value}`."""
-    return [(value, locale.text(f"{prefix}_{value}")) for value in values]
 
 
 def read_customer(request: RequestContext, *, required: bool = True) -> str | None:

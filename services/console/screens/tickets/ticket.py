@@ -33,15 +33,9 @@ from garant.client.support.tickets import (
 )
 from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.console.access.people import LOCAL_PEOPLE, Role
+from services.console.pages.forms import name_choices
 from services.console.screens.tickets.attachments import PICTURES
-from services.console.screens.tickets.screen import (
-    KINDS,
-    SCREEN,
-    SEVERITIES,
-    name_choices,
-    read_customer,
-    read_past_moment,
-)
+from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.task import call_if_offered

@@ -11,8 +11,9 @@ from fastapi.responses import Response
 from garant.client import quote_path
 from garant.client.support.help_desks import GET_HELP_DESKS
 from garant.client.support.tickets import COUNT_TICKETS, LIST_TICKETS
+from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
-from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
+from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from services.console.staff.task import call_if_offered
