@@ -27,7 +27,6 @@ from services.status.site.model import (
     Month,
     Quarter,
     Site,
-    Update,
 )
 from shared.calendar import local_date
 
@@ -48,12 +47,6 @@ _PHASES = {
     Phase.CANCELLED: "completed",
 }
 _OVER = (Phase.DONE, Phase.CANCELLED)
-_UNUSED_UPDATE_FIELDS = {
-    "affected_components": None,
-    "deliver_notifications": True,
-    "custom_tweet": None,
-    "tweet_id": None,
-}
 _NO_URL = "http://localhost"
 """Stands for the page's address where that is not configured: clients refuse an empty one."""
 
@@ -229,23 +222,30 @@ def _incident(
         "shortlink": f"{url}/{locale.language}/incidents/{incident.id}/",
         "started_at": format_instant(incident.opened_at),
         "page_id": "garant",
-        "incident_updates": [_update(update, incident, locale) for update in incident.updates],
+        "incident_updates": [
+            _update(one.id, incident.id, one.status, clean(locale.pick(one.text)), one.at)
+            for one in incident.updates
+        ],
         "components": [components[name] for name in incident.components if name in components],
         "reminder_intervals": None,
     }
 
 
-def _update(update: Update, incident: Incident, locale: Locale) -> dict[str, Any]:
-    at = format_instant(update.at)
+def _update(id: str, incident: str, status: str, body: str, at: int) -> dict[str, Any]:
+    """An update of an incident or of maintenance, at `at` (ms)."""
+    time = format_instant(at)
     return {
-        "id": update.id,
-        "status": update.status,
-        "body": clean(locale.pick(update.text)),
-        "incident_id": incident.id,
-        "created_at": at,
-        "updated_at": at,
-        "display_at": at,
-        **_UNUSED_UPDATE_FIELDS,
+        "id": id,
+        "status": status,
+        "body": body,
+        "incident_id": incident,
+        "created_at": time,
+        "updated_at": time,
+        "display_at": time,
+        "affected_components": None,
+        "deliver_notifications": True,
+        "custom_tweet": None,
+        "tweet_id": None,
     }
 
 
@@ -254,25 +254,16 @@ def _maintenance(
 ) -> dict[str, Any]:
     status = _PHASES[work.phase]
     announced_at = format_instant(work.announced_at)
-    updated_at = format_instant(work.changed_at)
     affected = [components[name] for name in work.components if name in components]
-    update = {
-        "id": f"{work.id}-{work.phase.value}",
-        "status": status,
-        "body": clean(locale.pick(work.text)) or locale.text(f"phase_{work.phase.value}"),
-        "incident_id": work.id,
-        "created_at": updated_at,
-        "updated_at": updated_at,
-        "display_at": updated_at,
-        **_UNUSED_UPDATE_FIELDS,
-    }
+    body = clean(locale.pick(work.text)) or locale.text(f"phase_{work.phase.value}")
+    update = _update(f"{work.id}-{work.phase.value}", work.id, status, body, work.changed_at)
     return {
         "id": work.id,
         "name": locale.label(work.title)
         or locale.text("maintenance_of", names=locale.listing([one["name"] for one in affected])),
         "status": status,
         "created_at": announced_at,
-        "updated_at": updated_at,
+        "updated_at": format_instant(work.changed_at),
         "monitoring_at": None,
         "resolved_at": format_instant(work.ends_at) if work.phase in _OVER else None,
         "impact": "maintenance",
