@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack, contextmanager, nullcontext
+from contextlib import AsyncExitStack, closing, contextmanager, nullcontext
 from functools import partial
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
@@ -263,10 +263,8 @@ def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
     except KafkaError as error:
         raise BrokerUnreachable(f"No Kafka broker answered at {settings.bootstrap}: {error}") from error
     consumer._fetcher._send_offset_request = partial(_request_committed_offsets, consumer._fetcher)
-    try:
+    with closing(consumer):
         yield consumer
-    finally:
-        consumer.close()
 
 
 def _request_committed_offsets(fetcher: Any, broker: int, times: Mapping[TopicPartition, int]) -> Future:

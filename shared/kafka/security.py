@@ -9,7 +9,7 @@ import asyncio
 import logging
 import ssl
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -206,12 +206,9 @@ def _read(path: Path, setting: str) -> str:
 
 async def check_connection(settings: KafkaSettings) -> None:
     """Returns once we could log in to a broker. Raises BrokerRefused, or one of `UNREACHABLE`."""
-    connection = await connect(settings)
-    try:
+    with closing(await connect(settings)) as connection:
         if not settings.secured:  # a broker that wants a login hangs up only at the first real request
             await connection.send(MetadataRequest([]))
-    finally:
-        connection.close()
 
 
 async def watch_connection(settings: KafkaSettings) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
 
 from kafka import KafkaAdminClient
@@ -101,11 +101,8 @@ def new_topic(settings: KafkaSettings, topic: Topic) -> Any:
 @contextmanager
 def open_admin(settings: KafkaSettings) -> Iterator[Any]:
     """A client that looks after topics and permissions. Raises KafkaError."""
-    admin = KafkaAdminClient(**blocking_arguments(settings))
-    try:
+    with closing(KafkaAdminClient(**blocking_arguments(settings))) as admin:
         yield admin
-    finally:
-        admin.close()
 
 
 def create_topics(settings: KafkaSettings, topics: Sequence[Topic], *, only_check: bool = False) -> None:

@@ -22,12 +22,11 @@ from aiokafka.coordinator.assignors.abstract import AbstractPartitionAssignor
 from aiokafka.coordinator.protocol import ConsumerProtocolMemberAssignment, ConsumerProtocolMemberMetadata
 from aiokafka.errors import InconsistentGroupProtocolError
 from faststream.kafka import KafkaBroker
-from kafka import KafkaAdminClient
 
 from garant.errors import OperatorError
 from services.sla.projections import rules_version
 from services.sla.runtime import metrics
-from shared.kafka.security import blocking_arguments
+from shared.kafka.topic_admin import open_admin
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()
@@ -208,9 +207,6 @@ async def check_instance_name(
 
 
 def _member_ids(settings: KafkaSettings, group: str) -> list[str]:
-    admin = KafkaAdminClient(**blocking_arguments(settings))
-    try:
+    with open_admin(settings) as admin:
         groups = admin.describe_consumer_groups([group])
         return [member.member_id for each in groups for member in each.members]
-    finally:
-        admin.close()
