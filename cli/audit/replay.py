@@ -298,7 +298,9 @@ def _replay_journal(
     late = []
     ordered = PartitionOutput(sorted(remaining), out)
     with ReplayProgress(sum(remaining.values()), hidden=out.isatty()) as progress:
-        for partition, replayed in replay_partitions(journal, remaining, begin, processes):
+        for partition, replayed in replay_partitions(
+            journal, remaining, begin, processes, with_late=with_late
+        ):
             if replayed is None:
                 ordered.end(partition)
             else:
@@ -308,7 +310,7 @@ def _replay_journal(
                 progress.advance(replayed.entries)
     out.flush()
     progress.print_summary(digests)
-    print_late_facts(late if with_late else [], None, err=True)
+    print_late_facts(late, None, err=True)
 
 
 class PartitionOutput:

@@ -22,7 +22,7 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
-    from services.sla.checkpoints.check import CheckedCheckpoints
+    from services.sla.checkpoints.check import CheckedCheckpoints, CheckpointCheck
     from services.sla.runtime.journal import Journal
     from shared.kafka.blocking_reader import Record
     from shared.settings import KafkaSettings
@@ -61,17 +61,18 @@ def replay_partitions(
     begin: Callable[[int], History] = new_history,
     processes: int | None = None,
     checkpoints_at: KafkaSettings | None = None,
+    with_late: bool = True,
 ) -> Iterator[tuple[int, Replayed | None]]:
     """Replays the partitions in `remaining`, which says how many entries are to be replayed of each.
 
     Yields what is replayed with its partition, each partition in order but several at a time, and None at the
     end of a partition. `begin` returns the history that the replay of a partition goes on from. A replay from
-    the beginning also checks the checkpoints on the Kafka `checkpoints_at`. Raises JournalCorrupted,
-    ProcessKilled, and the errors of `journal` and `begin`.
+    the beginning also checks the checkpoints on the Kafka `checkpoints_at`, and finds late facts if
+    `with_late`. Raises JournalCorrupted, ProcessKilled, and the errors of `journal` and `begin`.
     """
     partitions = sorted(remaining)
     replay = _replay_partition if checkpoints_at is None else partial(_replay_and_check, checkpoints_at)
-    tasks = [partial(replay, journal, partition, begin) for partition in partitions]
+    tasks = [partial(replay, journal, partition, begin, with_late) for partition in partitions]
     processes = processes or useful_processes(len(tasks), sum(remaining.values()))
     for number, replayed in run_tasks(tasks, processes):
         yield partitions[number], replayed
@@ -83,13 +84,17 @@ def useful_processes(tasks: int, entries: int) -> int:
 
 
 def _replay_and_check(
-    settings: KafkaSettings, journal: Journal, partition: int, begin: Callable[[int], History]
+    settings: KafkaSettings,
+    journal: Journal,
+    partition: int,
+    begin: Callable[[int], History],
+    with_late: bool,
 ) -> Iterator[Replayed]:
     from services.sla.checkpoints.check import check_checkpoints  # needs the Kafka client
 
     history = begin(partition)
     with check_checkpoints(settings, history) as check:
-        yield from _replay_partition(journal, partition, lambda _: history, check.applied)
+        yield from _replay_partition(journal, partition, lambda _: history, with_late, check)
     yield Replayed(partition, 0, (), history.position, history.digest, check.result)
 
 
@@ -97,12 +102,13 @@ def _replay_partition(
     journal: Journal,
     partition: int,
     begin: Callable[[int], History],
-    applied: Callable[[Record], None] | None = None,
+    with_late: bool,
+    check: CheckpointCheck | None = None,
 ) -> Iterator[Replayed]:
     history = begin(partition)
     yield Replayed(partition, 0, (), history.position, history.digest)
-    facts = Facts() if history.position < 0 else None
-    for entries, emitted in replay_batches(journal, history, applied, facts):
+    facts = (check.facts if check else Facts()) if with_late and history.position < 0 else None
+    for entries, emitted in replay_batches(journal, history, check.applied if check else None, facts):
         events = [data for _, data in emitted]
         yield Replayed(partition, entries, events, history.position, history.digest)
     if facts and (late := find_late_facts(facts, history)):

@@ -48,7 +48,8 @@ class CheckedCheckpoints(Struct):
 
 
 class CheckpointCheck:
-    """Follows a replay. `result` has what was found so far."""
+    """Follows a replay. `result` has what was found so far. A replay that needs the facts itself adds each
+    record to `facts` before it calls `applied`, so that they are built only once."""
 
     def __init__(self, reader: CheckpointReader, history: History) -> None:
         """`history` is the empty one that the replay changes."""
@@ -62,7 +63,7 @@ class CheckpointCheck:
         self._past = PastValues()
         self._target_events = TargetEvents()
         self._indexed: TargetEvents | None = None
-        self._facts = Facts()
+        self.facts = Facts()
         self._saved_facts: Facts | None = None
         # Whoever may not read the checkpoints cannot be misled by them.
         with self._noting("catalog"), suppress(*PERMISSION_ERRORS):
@@ -101,11 +102,12 @@ class CheckpointCheck:
         if self._catalog is None or record.offset > self._catalog.journal.offset:
             return
         index_target_event(self._target_events, record)
-        self._facts.add_record(record)
+        if record.offset > self.facts.position:
+            self.facts.add_record(record)
         self._compare_state()
         if record.offset == self._catalog.journal.offset:
             self.compare_target_events()
-            if self._saved_facts not in (None, self._facts):
+            if self._saved_facts not in (None, self.facts):
                 self.result.wrong["facts"] = "the events kept to find late facts are not the journal's"
 
     def compare_target_events(self) -> None:

@@ -148,13 +148,14 @@ def replay_records(
     revisions: Sequence[CreditRevision],
     history: History | None = None,
     applied: Callable[[Record], None] = lambda _: None,
+    facts: Facts | None = None,
 ) -> ReplayedCredit:
     """Replays `records`, a journal partition from its beginning, with the SLA service's own code, up to the
-    entry that caused the last of `revisions`. It changes the empty `history`, and calls `applied` after each
-    record. Raises JournalCorrupted."""
+    entry that caused the last of `revisions`. It changes the empty `history` and `facts`, and calls
+    `applied` after each record. Raises JournalCorrupted."""
     last = revisions[-1].credit
     projection = SlaProjection(history or History(partition=last.journal.partition))
-    found, facts = EventFinder(revisions), Facts()
+    found, facts = EventFinder(revisions), facts or Facts()
     replayed: list[bytes] = []
     for record in found.read(records):
         entry = decode_entry_with_event(record.value or b"")

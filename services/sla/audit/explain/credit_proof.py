@@ -57,7 +57,7 @@ def prove_credit(
     history = History(partition=last.partition)
     with check_checkpoints(settings, history) as check:
         records = KafkaJournal(settings).read_partition(last.partition)
-        replay = replay_records(records, revisions, history, check.applied)
+        replay = replay_records(records, revisions, history, check.applied, check.facts)
     found = explain_divergence(settings, revisions, replay) or explain_present(settings, revisions, replay)
     return replace(found, replay_notes=(*notes, *found.replay_notes, *_describe(check.result)))
 
