@@ -18,7 +18,7 @@ from services.sla.audit.partition_replay import replay_partitions
 from services.sla.audit.worker_processes import ProcessKilled, run_tasks
 from services.sla.projections.engine.sla_projection import JournalCorrupted
 from shared.kafka.blocking_reader import Record
-from tests.sla.story import Story, close_month, november
+from tests.sla.story import Story, close_month, corrected, november
 
 
 class JournalInMemory(Struct):
@@ -61,6 +61,15 @@ def test_several_processes_give_the_same_bytes_and_digests_as_one() -> None:
     assert output.count(b"CreditGranted") == 6
     assert len(set(digests.values())) == 7
     assert replay_output(journal, processes=3) == (output, digests)
+
+
+@pytest.mark.parametrize("with_late", [True, False])
+def test_late_facts_are_found_only_for_those_who_want_them(with_late: bool) -> None:
+    story = month_with_outage(10)
+    story.record(corrected("2026-11-10 00:00", "2026-11-12 00:00", "up"))
+    journal = JournalInMemory([story.entries])
+    results = replay_partitions(journal, journal.partition_sizes(), processes=1, with_late=with_late)
+    assert any(one and one.late for _, one in results) == with_late
 
 
 def test_events_of_later_partitions_wait_for_those_before() -> None:
