@@ -54,6 +54,7 @@ def test_every_text_is_used(folder: str) -> None:
     quoted = set(re.findall(r"""["']([a-z][a-z_-]*)["']""", source))
     quoted |= {key for field in all_fields() for key in field.choices.values()}
     beginnings = tuple(re.findall(r"""["']([a-z][a-z_]*_)(?:\{|["'] ~)""", source))
+    beginnings += tuple(f"{one}_" for one in re.findall(r'name_choices\([\w.]+, "([a-z_]+)"', source))
     unused = [
         key
         for key in read_translations("services.console", f"templates/{folder}", "en")
