@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 import click
-from shared.contracts.refusals import ignore_refusal
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from garant.client import STATUS, RequestRefused
 from garant.client.endpoint import Endpoint
+from garant.client.refusals import ignore_refusal
 from garant.client.status.budgets import (
     LIST_ACCOUNT_BUDGETS,
     LIST_BUDGET_CAUSES,

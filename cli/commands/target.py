@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import click
-from shared.time import format_instant
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_fields, print_json, print_rows, print_table
@@ -42,7 +41,7 @@ from garant.client.status.targets import (
     TargetResponse,
 )
 from garant.errors import OperatorError
-from garant.time import MINUTE, parse_instant
+from garant.time import MINUTE, format_instant, parse_instant
 from shared.clock import wall_clock
 from shared.targets.kinds import CHECK_EXAMPLES
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.contracts.client import RequestRefused
+from garant.client import RequestRefused
 
 
 class ignore_refusal:  # noqa: N801 - it is used like contextlib.suppress

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.imports import GET_IMPORT_SETTINGS
-from shared.contracts.refusals import ignore_refusal
+from garant.client.refusals import ignore_refusal
 from shared.customer_import.sheet import SheetOptions
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
-from shared.contracts.refusals import ignore_refusal
+from garant.client.refusals import ignore_refusal
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:

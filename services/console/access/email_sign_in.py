@@ -14,9 +14,9 @@ import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import SUPPORT, RequestRefused
+from garant.client.refusals import ignore_refusal
 from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY

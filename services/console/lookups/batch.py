@@ -6,12 +6,11 @@ from collections.abc import Callable, Collection
 from functools import cache
 from typing import Any, TypeVar
 
-from shared.contracts.refusals import ignore_refusal
-
 from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
 from garant.client.batch import GET_BATCH, BatchedResponse
 from garant.client.endpoint import Endpoint
 from garant.client.reading import read
+from garant.client.refusals import ignore_refusal
 from services.console.pages.context import PageContext
 
 T = TypeVar("T")

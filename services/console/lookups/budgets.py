@@ -6,10 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
-from shared.contracts.refusals import ignore_refusal
-
 from garant.client import RequestRefused, ServiceClient
 from garant.client.endpoint import Endpoint
+from garant.client.refusals import ignore_refusal
 from garant.client.status.budgets import Budget, BudgetCause
 from garant.money import format_amount
 from garant.time import MINUTE

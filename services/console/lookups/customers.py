@@ -7,10 +7,9 @@ from collections.abc import Iterable
 from threading import Lock
 from typing import Any
 
-from shared.contracts.refusals import ignore_refusal
-
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
+from garant.client.refusals import ignore_refusal
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
 from garant.client.tokens import TokenMissing
 

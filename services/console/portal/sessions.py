@@ -9,9 +9,9 @@ import secrets
 from hashlib import sha256
 
 from msgspec import Struct
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, ServiceClient
+from garant.client.refusals import ignore_refusal
 from garant.client.support.portal import CHECK_SESSION
 from shared.locales.locale import Language
 

@@ -14,9 +14,9 @@ from urllib.parse import quote, urlencode
 import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
+from garant.client.refusals import ignore_refusal
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
 from services.console.access.browser_security import local_path

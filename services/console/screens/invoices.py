@@ -8,7 +8,6 @@ from typing import Any, Literal
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import LedgerEntryResponse
@@ -36,6 +35,7 @@ from garant.client.billing.invoices import (
 )
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION
 from garant.client.billing.transfers import LIST_TRANSFERS
+from garant.client.refusals import ignore_refusal
 from garant.client.support.notifications import LIST_INVOICE_EMAILS
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant

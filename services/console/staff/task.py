@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any, TypeVar
 
 from msgspec import Struct
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.endpoint import Endpoint
+from garant.client.refusals import ignore_refusal
 from services.console.lookups.batch import IF_OFFERED
 
 _T = TypeVar("_T")

@@ -12,12 +12,12 @@ from msgspec import UNSET, Struct, structs
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
 from garant.client.reading import read
+from garant.client.refusals import ignore_refusal
 from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, TermsResponse
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
 from garant.events import TermsPublished
 from garant.terms import BUILT_IN, Allowances, Interval, Plan, Terms
-from shared.contracts.refusals import ignore_refusal
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms.fields import kinds

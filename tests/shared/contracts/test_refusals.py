@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shared.contracts.client import RequestRefused, ServiceAway
-from shared.contracts.refusals import ignore_refusal
+from garant.client import RequestRefused, ServiceAway
+from garant.client.refusals import ignore_refusal
 
 
 @pytest.mark.parametrize("status", [404, 422])

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from fastapi import APIRouter
 from fastapi.responses import Response
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
 from garant.client.billing.portal import (
@@ -17,6 +16,7 @@ from garant.client.billing.portal import (
     OwnCreditRecord,
     OwnEntry,
 )
+from garant.client.refusals import ignore_refusal
 from services.console.portal.customer_request import CustomerRequest
 from services.console.portal.pages.lists import After, read_list, read_with_account
 from services.console.screens.credits.credit import name_entry

@@ -7,10 +7,10 @@ from typing import Any, TypeVar
 
 from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
+from garant.client.refusals import ignore_refusal
 from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
 from services.console.portal.customer_request import CustomerContext, CustomerRequest

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
-from shared.contracts.refusals import ignore_refusal
 
 from garant.client import RequestRefused
 from garant.client.billing.credits import (
@@ -16,6 +15,7 @@ from garant.client.billing.credits import (
     RELEASE_CREDITS,
     BookedCreditResponse,
 )
+from garant.client.refusals import ignore_refusal
 from garant.money import format_amount, parse_amount
 from services.console.access.people import Role
 from services.console.pages.paging import cut_page

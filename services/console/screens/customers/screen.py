@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from shared.contracts.refusals import ignore_refusal
-
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
+from garant.client.refusals import ignore_refusal
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen

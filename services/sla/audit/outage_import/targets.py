@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from shared.contracts.refusals import ignore_refusal
-
 from garant.client import RequestRefused, ServiceClient
+from garant.client.refusals import ignore_refusal
 from garant.client.status.targets import GET_TARGET, LIST_TARGETS
 from services.sla.audit.outage_import.problems import Problem
 from shared.targets.checks import TARGET
