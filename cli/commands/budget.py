@@ -10,9 +10,8 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
-from garant.client import STATUS, RequestRefused
+from garant.client import STATUS
 from garant.client.endpoint import Endpoint
-from garant.client.refusals import ignore_refusal
 from garant.client.status.budgets import (
     LIST_ACCOUNT_BUDGETS,
     LIST_BUDGET_CAUSES,
@@ -25,6 +24,7 @@ from garant.errors import OperatorError
 from garant.money import format_amount
 from garant.time import format_instant
 from shared.locales.durations import format_downtime
+from shared.web.refusals import ignore_refusal
 
 _Row = TypeVar("_Row", Budget, BudgetCause)
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.billing.imports import GET_IMPORT_SETTINGS
-from garant.client.refusals import ignore_refusal
 from shared.customer_import.sheet import SheetOptions
+from shared.web.refusals import ignore_refusal
 
 
 def fetch_options(billing: ServiceClient, headers: Collection[str]) -> SheetOptions:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
-from garant.client.refusals import ignore_refusal
+from shared.web.refusals import ignore_refusal
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:

@@ -16,7 +16,6 @@ from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
 
 from garant.client import SUPPORT, RequestRefused
-from garant.client.refusals import ignore_refusal
 from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY
@@ -25,6 +24,7 @@ from services.console.access.people import Person, Role
 from services.console.access.sessions import Session
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
+from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()
 

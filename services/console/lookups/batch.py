@@ -10,8 +10,8 @@ from garant.client import RequestRefused, ServiceClient, add_query, read_refusal
 from garant.client.batch import GET_BATCH, BatchedResponse
 from garant.client.endpoint import Endpoint
 from garant.client.reading import read
-from garant.client.refusals import ignore_refusal
 from services.console.pages.context import PageContext
+from shared.web.refusals import ignore_refusal
 
 T = TypeVar("T")
 

@@ -6,9 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.endpoint import Endpoint
-from garant.client.refusals import ignore_refusal
 from garant.client.status.budgets import Budget, BudgetCause
 from garant.money import format_amount
 from garant.time import MINUTE
@@ -17,6 +16,7 @@ from shared.figures.late_wording import late_locale
 from shared.figures.month_wording import name_period
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language
+from shared.web.refusals import ignore_refusal
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""

@@ -9,9 +9,9 @@ from typing import Any
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
-from garant.client.refusals import ignore_refusal
 from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
 from garant.client.tokens import TokenMissing
+from shared.web.refusals import ignore_refusal
 
 _NAMES_AT_ONCE = 100
 """Their accounts are in the address of the request, whose length is limited."""

@@ -16,7 +16,6 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 
 from garant.client import RequestRefused
-from garant.client.refusals import ignore_refusal
 from garant.client.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from garant.time import DAY
 from services.console.access.browser_security import local_path
@@ -29,6 +28,7 @@ from services.console.portal.customer_request import (
 )
 from services.console.portal.sessions import Session
 from shared.locales.locale import LANGUAGES
+from shared.web.refusals import ignore_refusal
 
 log = structlog.get_logger()
 

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client import RequestRefused, quote_path
+from garant.client import quote_path
 from garant.client.billing.credits import LedgerEntryResponse
 from garant.client.billing.imports import (
     GET_WAITING_SUMMARY,
@@ -35,7 +35,6 @@ from garant.client.billing.invoices import (
 )
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION
 from garant.client.billing.transfers import LIST_TRANSFERS
-from garant.client.refusals import ignore_refusal
 from garant.client.support.notifications import LIST_INVOICE_EMAILS
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
@@ -46,6 +45,7 @@ from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from shared.calendar import local_date
+from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("invoices", position=4, shortcut="i")
 _DAY = timedelta(days=1)

@@ -6,10 +6,10 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.endpoint import Endpoint
-from garant.client.refusals import ignore_refusal
 from services.console.lookups.batch import IF_OFFERED
+from shared.web.refusals import ignore_refusal
 
 _T = TypeVar("_T")
 

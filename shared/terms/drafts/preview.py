@@ -9,10 +9,9 @@ from typing import Any
 import msgspec
 from msgspec import UNSET, Struct, structs
 
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
 from garant.client.reading import read
-from garant.client.refusals import ignore_refusal
 from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, TermsResponse
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
@@ -24,6 +23,7 @@ from shared.terms.fields import kinds
 from shared.terms.fields.lookup import fields_along, fields_of
 from shared.terms.versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
+from shared.web.refusals import ignore_refusal
 
 _TIMEOUT_S = 10
 

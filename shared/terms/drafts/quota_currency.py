@@ -11,11 +11,11 @@ from typing import Any
 from msgspec import Struct
 
 from garant.choices import TERM_MONTHS
-from garant.client import RequestRefused, ServiceClient
+from garant.client import ServiceClient
 from garant.client.billing.subscriptions import GET_QUOTA_MISMATCH, QuotaMismatchResponse
-from garant.client.refusals import ignore_refusal
 from garant.money import UNITS_PER_EURO
 from garant.terms import QuotaTerms
+from shared.web.refusals import ignore_refusal
 
 _MIN_EUROS, _MAX_EUROS = 200, 50_000
 """The annual fee for an hour of support is plausible between these."""

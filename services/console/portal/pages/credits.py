@@ -8,7 +8,6 @@ from __future__ import annotations
 from fastapi import APIRouter
 from fastapi.responses import Response
 
-from garant.client import RequestRefused
 from garant.client.billing.portal import (
     CLAIM_OWN_CREDIT,
     GET_OWN_CREDIT,
@@ -16,7 +15,6 @@ from garant.client.billing.portal import (
     OwnCreditRecord,
     OwnEntry,
 )
-from garant.client.refusals import ignore_refusal
 from services.console.portal.customer_request import CustomerRequest
 from services.console.portal.pages.lists import After, read_list, read_with_account
 from services.console.screens.credits.credit import name_entry
@@ -24,6 +22,7 @@ from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
+from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter(prefix="/credits")
 

@@ -13,13 +13,12 @@ from fastapi import APIRouter
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
-from garant.client import RequestRefused
 from garant.client.billing.portal import LIST_OWN_INVOICES
 from garant.client.billing.statements import LIST_OWN_STATEMENTS
-from garant.client.refusals import ignore_refusal
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import read_list
 from services.console.portal.pages.month import MonthName
+from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter()
 

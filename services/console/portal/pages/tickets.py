@@ -10,13 +10,13 @@ from fastapi.responses import Response
 
 from garant.client import RequestRefused, quote_path
 from garant.client.endpoint import Endpoint
-from garant.client.refusals import ignore_refusal
 from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.screens.tickets.timeline import split_quote
 from shared.terms.wording.locale import terms_locale
+from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter(prefix="/tickets")
 

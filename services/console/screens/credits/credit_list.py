@@ -7,7 +7,6 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client import RequestRefused
 from garant.client.billing.credits import (
     LIST_CREDIT_STATUSES,
     LIST_CREDITS,
@@ -15,7 +14,6 @@ from garant.client.billing.credits import (
     RELEASE_CREDITS,
     BookedCreditResponse,
 )
-from garant.client.refusals import ignore_refusal
 from garant.money import format_amount, parse_amount
 from services.console.access.people import Role
 from services.console.pages.paging import cut_page
@@ -26,6 +24,7 @@ from services.console.staff.screen import Match
 from services.sla.audit.explain.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.terms.credit_periods import period_dates
+from shared.web.refusals import ignore_refusal
 
 STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from garant.client import RequestRefused, quote_path
+from garant.client import quote_path
 from garant.client.billing.stripe_sync import GET_STRIPE_SYNC
-from garant.client.refusals import ignore_refusal
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 from services.console.staff.task import call_if_offered
 from shared.locales.locale import LANGUAGES
+from shared.web.refusals import ignore_refusal
 
 T = TypeVar("T")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from garant.client import RequestRefused, ServiceClient
-from garant.client.refusals import ignore_refusal
+from garant.client import ServiceClient
 from garant.client.status.targets import GET_TARGET, LIST_TARGETS
 from services.sla.audit.outage_import.problems import Problem
 from shared.targets.checks import TARGET
 from shared.targets.names import TargetNames
+from shared.web.refusals import ignore_refusal
 
 _SHOWN_MOST = 100
 """Characters of a name in a message."""

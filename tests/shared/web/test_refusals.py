@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from garant.client import RequestRefused, ServiceAway
-from garant.client.refusals import ignore_refusal
+from shared.web.refusals import ignore_refusal
 
 
 @pytest.mark.parametrize("status", [404, 422])
