@@ -560,7 +560,6 @@ MODULES = {
     "shared.terms_drafts.template": "shared.terms.drafts.template",
     "shared.terms_drafts.terms_file": "shared.terms.drafts.terms_file",
     "shared.terms_drafts.traps": "shared.terms.drafts.traps",
-    "shared.terms_drafts.values": "shared.terms.drafts.values",
     "shared.terms_drafts.zones": "shared.terms.drafts.zones",
     "shared.terms_follower": "shared.terms.follower",
     "shared.terms_versions": "shared.terms.versions",
@@ -1095,10 +1094,24 @@ NAMES: dict[str, dict[str, str]] = {
             "check_range minute_of_day minutes_of_allowance weekly_minutes"
         )
     },
+    "shared.terms.drafts.values": {
+        "shared.user_input.terms_values": (
+            "format_decimal format_hours read_allowance read_business_hours read_day read_days read_hours "
+            "read_hours_of_fee read_minutes read_price read_time_of_day read_times read_whole_percent "
+            "read_whole_percents"
+        )
+    },
     "shared.terms_drafts.field_forms": {
         "shared.old_paths.deprecated": "IF_EMPTY NULLS READERS SEVERITIES=SEVERITY_SYNONYMS",
         "shared.terms.fields.descriptions": "NOTHING",
         "shared.terms.fields.kinds": "LIMIT OPEN_TIME",
+    },
+    "shared.terms_drafts.values": {
+        "shared.user_input.terms_values": (
+            "format_decimal format_hours read_allowance read_business_hours read_day read_days read_hours "
+            "read_hours_of_fee read_minutes read_price read_time_of_day read_times read_whole_percent "
+            "read_whole_percents"
+        )
     },
     "shared.user_input.words": {"garant.text": "clean_text"},
     "shared.yaml_files": {

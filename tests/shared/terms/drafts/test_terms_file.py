@@ -12,9 +12,9 @@ import yaml
 
 from garant.events.codec import decode_event, encode
 from garant.terms import BUILT_IN, Exact, HolidayHours, Tier, Tiers
-from shared.terms.drafts.values import read_allowance, read_business_hours, read_whole_percents
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import read_holiday
+from shared.user_input.terms_values import read_allowance, read_business_hours, read_whole_percents
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 TERMS = """\
