@@ -25,6 +25,7 @@ _CALL = """
 import json, pathlib, sys
 import bench.measured
 result = getattr(bench.measured, sys.argv[1])(*json.loads(sys.argv[2]))
+assert "garant" not in sys.modules, "the measured module must use the import paths of the baseline"
 pathlib.Path("result.json").write_text(json.dumps(result))
 """
 

@@ -18,7 +18,6 @@ from statistics import median
 from typing import Any
 from unittest.mock import patch
 
-from shared.time import SECOND
 from sqlalchemy import Engine, select
 
 from bench import tickets
@@ -36,6 +35,7 @@ from bench.figures_pages import (
 )
 from bench.figures_services import Services, fill_billing, give_each_a_server
 from bench.row import Row
+from garant.time import SECOND
 from services.billing.tables import subscriptions
 from services.status.runtime.short_collections import short_collections
 from shared.calendar import add_months, local_date, month_of

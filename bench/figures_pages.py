@@ -15,15 +15,15 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from fastapi.testclient import TestClient
+from shared.events import SubscriptionChanged, SubscriptionStarted
+from shared.events.codec import encode
+from shared.time import MINUTE, SECOND
 from sqlalchemy import Engine
 from structlog.testing import capture_logs
 
 from bench.baseline import NO_BASELINE
 from bench.figures_services import Services
 from bench.row import Row
-from garant.events import SubscriptionChanged, SubscriptionStarted
-from garant.events.codec import encode
-from garant.time import MINUTE, SECOND
 from services.billing.credits.ledger import book_credit
 from services.billing.invoices.issue import issue_through
 from services.billing.settings import BillingSettings

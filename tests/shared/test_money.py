@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from garant.money import Amount, format_amount, format_exact, parse_amount, round_half_up
+from tests.source_files import sources
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -92,7 +93,7 @@ def test_rounding_agrees_with_decimal_arithmetic(exact: Fraction) -> None:
 MONEY_PATH = [
     *("garant/money.py", "garant/terms.py", "shared/calendar.py"),
     *("services/billing/invoices/draft.py", "services/billing/credits/balances.py"),
-    *sorted(str(file.relative_to(ROOT)) for file in (ROOT / "services/sla/projections").glob("*.py")),
+    *sources("services/sla/projections"),
 ]
 
 

@@ -21,7 +21,7 @@ MessageState = Literal[
     "released",
     "discarded",
 ]
-"""What became of an email; `Message.state` in `message_queries.py` describes each."""
+"""What became of an email; `Message.state` describes each."""
 SkipReason = Literal["answered", "read", "old"]
 
 
