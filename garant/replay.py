@@ -36,9 +36,9 @@ def replay_file(file: str | os.PathLike[str]) -> Replay:
     return _run(str(Path(file).absolute()))  # so that no name is taken for an option
 
 
-def replay_journal(archive: str | None = None) -> Replay:
+def replay_journal(archive: str | os.PathLike[str] | None = None) -> Replay:
     """Replays the journal in an archive, or else the one on the installation's Kafka. Raises ReplayFailed."""
-    return _run("--kafka" if archive is None else f"--archive={archive}")
+    return _run("--kafka" if archive is None else f"--archive={os.fspath(archive)}")
 
 
 def _run(*arguments: str) -> Replay:

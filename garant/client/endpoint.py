@@ -20,6 +20,8 @@ class Endpoint(Generic[T_co]):
 
     def path_to(self, *ids: str | int) -> str:
         """The path with an id in each of its placeholders. Raises TypeError for too many or too few."""
+        if len(ids) != self.path.count("{"):
+            raise TypeError(f"{self.path} takes one positional argument for each placeholder, not {len(ids)}")
         return re.sub(r"{\w+}", "%s", self.path) % tuple(quote(str(one), safe="") for one in ids)
 
     def read(self, json: Any) -> T_co:

@@ -47,7 +47,7 @@ class RepeatFilter:
         if time > newest:  # a repeat has the time of its original
             raise HistoryRewound(
                 f"The event {written} of {time} is new, but its origin was used before: Garant was restored "
-                "from a backup. Compare what you have handled with Garant, then start an empty filter."
+                "from a backup. Follow 'After Garant is restored' in its docs/how-to/python-api.md."
             )
         return False
 

@@ -132,5 +132,5 @@ def test_a_released_function_still_takes_json():
 def test_an_id_stays_one_part_of_the_path():
     endpoint = Endpoint("GET", "/bills/{number}/lines", list[Line])
     assert endpoint.path_to("a/b?%s") == "/bills/a%2Fb%3F%25s/lines"
-    with pytest.raises(TypeError):
+    with pytest.raises(TypeError, match="one positional argument for each placeholder"):
         endpoint.path_to()
