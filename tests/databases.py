@@ -98,6 +98,8 @@ _compiled_statements = _CompiledStatements()
 def _open_engine(url: str, config: DatabaseConfig) -> Engine:
     engine = open_engine(url, config)
     engine.update_execution_options(compiled_cache=_compiled_statements)
+    if engine.dialect.name == "sqlite":  # no test cuts the power, so none has to wait for the disk
+        event.listen(engine, "connect", lambda connection, _: connection.execute("PRAGMA synchronous=OFF"))
     return engine
 
 

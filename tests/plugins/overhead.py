@@ -8,15 +8,19 @@ import ssl
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import cache
-from types import SimpleNamespace
+from types import FunctionType, SimpleNamespace
 from typing import Any
 
+import fastapi.dependencies.utils
+import fastapi.routing
 import httpx2 as httpx
 import kafka.conn
 import pytest
 from fastapi._compat import ModelField
+from fastapi.dependencies.models import Dependant
 
 _OBJECTS_PER_COLLECTION = 50_000
 """With Python's 700, the garbage collector takes a tenth of the time."""
@@ -29,6 +33,7 @@ def pytest_configure() -> None:
     gc.set_threshold(_OBJECTS_PER_COLLECTION)
     skip_version_pause()
     _share_validators()
+    _share_parameters()
 
 
 def skip_version_pause() -> None:
@@ -55,6 +60,28 @@ def _share_validators() -> None:
         field._type_adapter = built[key]
 
     ModelField.__post_init__ = build_once
+
+
+def _share_parameters() -> None:
+    """Has FastAPI read the parameters of a route or a dependency once, and not twice for each application.
+
+    Routes are closures, so each application has its own functions. Those with the same code, annotations and
+    defaults take the same parameters.
+    """
+    read, known = fastapi.dependencies.utils.get_dependant, {}
+
+    def read_once(*, call: Callable[..., Any], **options: Any) -> Dependant:
+        if not isinstance(call, FunctionType) or vars(call):  # a wrapper has the signature of what it wraps
+            return read(call=call, **options)
+        key = (call.__module__, call.__code__, repr(options))
+        declared = (call.__annotations__, call.__defaults__, call.__kwdefaults__)
+        was_declared, found = known.get(key, (None, None))
+        if declared != was_declared:
+            found = replace(read(call=call, **options), call=None)  # `call` would keep its application alive
+            known[key] = (declared, found)
+        return replace(found, call=call, dependencies=list(found.dependencies))
+
+    fastapi.dependencies.utils.get_dependant = fastapi.routing.get_dependant = read_once
 
 
 def pytest_collection_finish() -> None:
