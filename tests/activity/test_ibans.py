@@ -29,6 +29,7 @@ def history():
     return [(one["author"], one["old"], one["new"]) for one in garant_json("seller history")]
 
 
+@pytest.mark.slow
 def test_a_stored_iban_alerts_people_once_also_if_support_was_away(engines, tmp_path):
     chat, program = (add(engines["status"], alerts=("target",), format=one) for one in ("slack", "json"))
     garant("seller set", str(DEMO_SELLER))

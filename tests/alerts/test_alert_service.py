@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 
-import pytest
-
 from cli.publish import publish_events
 from garant.events import Evidence, TargetStateChanged
 from services.support.settings import SupportSettings
@@ -27,7 +25,6 @@ def report(kafka, state):
     asyncio.run(publish_events(kafka, [TargetStateChanged("private-db", now, state, now, because)], "/test"))
 
 
-@pytest.mark.smoke
 def test_staff_are_alerted_of_what_happened_while_the_service_was_stopped(
     topics, start, receiver, tmp_path, monkeypatch
 ):

@@ -88,12 +88,14 @@ def test_events_of_later_partitions_wait_for_those_before() -> None:
     assert out.getvalue() == b"0\n1\n2\n2, too\n"
 
 
+@pytest.mark.slow
 def test_an_error_in_one_partition_ends_the_replay() -> None:
     journal = JournalInMemory([[b"torn"], month_with_outage(10).entries])
     with pytest.raises(JournalCorrupted, match="offset 0 is not a journal entry"):
         replay_output(journal, processes=2)
 
 
+@pytest.mark.slow
 def test_a_killed_process_is_an_error_and_no_end() -> None:
     with pytest.raises(ProcessKilled, match="was killed"):
         list(run_tasks([partial(_kill_process, 1), partial(_kill_process, 2)], processes=2))
@@ -104,6 +106,7 @@ def _kill_process(number: int) -> Iterator[int]:
     os.kill(os.getpid(), signal.SIGKILL)
 
 
+@pytest.mark.slow
 def test_idle_helper_processes_end_and_come_back_for_the_next_task() -> None:
     script = """
 import functools, psutil, time

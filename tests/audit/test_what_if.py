@@ -132,6 +132,7 @@ def test_a_history_without_credits_says_so(tmp_path: Path) -> None:
     assert "neither credits nor missed deadlines" in what_if(tmp_path, story, EXACT).stdout
 
 
+@pytest.mark.slow
 def test_partitions_and_both_replays_share_the_cores() -> None:
     stories = []
     for account in ("A-1", "A-2"):

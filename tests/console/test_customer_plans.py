@@ -70,6 +70,7 @@ def test_plans_are_not_mentioned_where_the_terms_have_none(billing, console):
         assert (page.status_code, re.search(r"\b[Pp]lan\b", page.text)) == (200, None), path
 
 
+@pytest.mark.slow
 def test_a_plan_is_chosen_changed_and_given_up(billing, console):
     store_terms(billing.engine, with_plans(NAME, "silver"), effective_on=date(2025, 6, 1))
     assert console.get("/customers/subscriptions/import/template").text.strip().endswith(";plan")

@@ -51,6 +51,7 @@ def test_only_a_colleague_is_told_and_their_reply_to_that_stays_internal(inbox):
     assert len(inbox.rows(outgoing_emails)) == 3
 
 
+@pytest.mark.slow
 def test_a_ticket_is_on_today_while_it_needs_its_assignee(inbox, tmp_path):
     anna = new_console(tmp_path, inbox.clock)
     sign_in(anna)

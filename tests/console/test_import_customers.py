@@ -122,6 +122,7 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
     page.close()
 
 
+@pytest.mark.slow
 def test_another_console_takes_the_confirmation_but_only_of_what_was_previewed(vendor, bruno, tmp_path):
     other = new_console(tmp_path, vendor.billing.clock)
     other.cookies = bruno.cookies
@@ -163,6 +164,7 @@ def test_a_service_that_is_away_is_named_with_what_to_do(bruno, monkeypatch):
         assert re.search("Billing .*Choose the file again to see the rest", send(bruno, seen=seen).text)
 
 
+@pytest.mark.slow
 def test_the_template_can_be_filled_in_and_imported_in_each_language(bruno):
     template = bruno.get(f"{PAGE}/template").content
     row = "S-1;A-1;1200;CHF;year;2025-04-01" + ";" * (template.count(b";") - 5)

@@ -114,6 +114,7 @@ def test_an_answer_that_nobody_asked_for_signs_nobody_in(browser: Browser, addre
         ({"oidc_issuer": "http://127.0.0.1:{unused}"}, "warning", "does not answer"),
     ],
 )
+@pytest.mark.slow
 def test_the_check_says_what_to_change(ports, mistake, level, text) -> None:
     provider, console = ports
     right = {

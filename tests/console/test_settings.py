@@ -61,6 +61,7 @@ def post(console, path="", logo=None, **fields):
     return console.post(f"/settings{path}", data=data, files=logo and {"logo_file": ("a.png", logo)})
 
 
+@pytest.mark.slow
 async def test_the_brand_reaches_portal_and_status_and_outlasts_support(console, status, nowhere):
     assert 'aria-describedby="field-logo-error"' in post(console, logo=b"<svg/>", **FIELDS).text
     assert "hexadecimal" in post(console, **FIELDS | {"colour": "red"}).text

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from datetime import date
 
+import pytest
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
 
@@ -29,6 +30,7 @@ from tests.status.test_gauges import CHECKS, NOON
 TARGETS = [f"T-{number}" for number in range(8)]
 
 
+@pytest.mark.slow
 def test_the_kept_lists_give_what_the_whole_lists_give_whatever_happens(tmp_path):
     chance, clock, page = random.Random(1), SetClock(), ProjectedPage({"shop": ["T-0"]})
     clock.now, projection = NOON, page.projection

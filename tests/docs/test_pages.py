@@ -13,6 +13,8 @@ from cli.format1.command import upgrade
 from cli.main import app
 from tests.docs.test_reference import PAGES, ROOT, named, settings_variables
 
+pytestmark = pytest.mark.slow  # `make check` runs these, too
+
 
 @pytest.mark.parametrize("page", PAGES, ids=named)
 def test_links_lead_somewhere(page: Path) -> None:

@@ -228,7 +228,7 @@ def test_the_outages_of_a_closed_month_add_up_to_its_downtime(seed):
         assert sum(outage.counted_ms for each in shown for outage in each.outages) == event.down_ms
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(one, marks=pytest.mark.slow) for one in range(2, 8))])
 def test_the_work_that_is_listed_adds_up_to_the_quota_that_is_used(seed):
     story = story_of(plan_support_history(seed))
     replica, years = replica_of(story), {}

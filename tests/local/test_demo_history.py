@@ -88,7 +88,6 @@ def test_the_outage_to_claim_begins_on_the_day_of_its_terms(now, starts_at, ends
 
 
 @pytest.mark.scenario
-@pytest.mark.smoke  # it opens every page of the console
 def test_a_new_installation_starts_with_a_history_and_creates_it_once(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:

@@ -51,6 +51,7 @@ def test_no_new_migration_can_be_mistaken_for_a_numbered_one(config: DatabaseCon
 @each_database
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.slow  # `make check` runs it, too
 def test_migrations_keep_every_row_of_a_release(
     release: str, kind: str, config: DatabaseConfig, tmp_path: Path
 ) -> None:
@@ -75,6 +76,7 @@ def test_migrations_keep_every_row_of_a_release(
 
 
 @pytest.mark.parametrize("release", ["0.1.0", "0.2.0"])  # later ones have packed their own
+@pytest.mark.slow  # `make check` runs it, too
 def test_the_emails_of_a_release_are_packed_and_read_as_before(release: str, tmp_path: Path) -> None:
     engine = open_engine(f"sqlite:///{unpack(release, 'home', tmp_path)}/support.db", SUPPORT_DATABASE)
     try:

@@ -190,6 +190,7 @@ def find_swallowers(source: Source) -> Iterator[str]:
                 yield f"suppress in {function.name}"
 
 
+@pytest.mark.slow
 def test_no_code_can_swallow_a_cancellation() -> None:
     """Use `asyncio.timeout`, and end such a handler with `raise`. A loop that tries again after the errors of
     a TaskGroup awaits it with `heed_cancellation`."""

@@ -38,8 +38,6 @@ from tests.status.projected_page import ProjectedPage
 from tests.status.test_service import TOKEN, StatusPage
 from tests.waiting import eventually, until
 
-pytestmark = pytest.mark.smoke
-
 SHOP = {
     "name": "Webshop Müller",
     "host": "shop.example.ch",
@@ -75,6 +73,7 @@ def on_topic(kafka: KafkaSettings) -> list[TargetConfigured | None]:
     return [decode_target(one.value) if one.value else None for one in read_topic(kafka, PROBE_TARGETS)]
 
 
+@pytest.mark.smoke
 def test_a_target_is_added_shown_changed_and_removed(page: StatusPage, topics: KafkaSettings) -> None:
     with_port = [{"check": "https:443/health"}, SHOP["checks"][1]]  # as in an address that was pasted
     added = ask(page, "POST", "/targets", SHOP | {"checks": with_port})
