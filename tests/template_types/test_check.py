@@ -7,6 +7,8 @@ import pytest
 from tests.template_types.check import Problem, check_pages
 from tests.template_types.passed_values import render_checked_page
 
+pytestmark = pytest.mark.slow  # they share a run of mypy
+
 TYPES = "{# types: one: Task, rows: list[Task] | None, by_id: dict[str, Task], loose: dict[str, object] #}\n"
 PARTS = {
     "macros": "{% macro show(row=none) %}{{ row.FIELD if row }}{% endmacro %}"

@@ -38,6 +38,7 @@ print(Terms.__module__)
     assert run(program) == "False\ngarant.terms\n"
 
 
+@pytest.mark.slow
 def test_old_names_reach_a_module_of_garant_that_was_imported_before_shared():
     program = """
 import sys, garant.client.author, garant.client.billing.seller
@@ -49,6 +50,7 @@ print(author_column().name, callable(Seller.rates_for))
     assert run(program) == "False\nauthor True\n"
 
 
+@pytest.mark.slow
 def test_the_contracts_are_still_one_package_with_their_client_and_requests():
     program = """
 import shared.contracts.client, shared.contracts.billing.requests.credits
