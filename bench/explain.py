@@ -33,13 +33,6 @@ from unittest.mock import patch
 
 import msgspec
 from faststream.kafka import KafkaBroker
-from services.sla.fetching.range_reader import open_range_reader
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from shared.events.codec import encode, encode_entry
-from shared.money import Amount
-from shared.terms.model import BUILT_IN
-from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 
 from bench.baseline import NO_BASELINE, call_in_baseline
 from bench.row import Row
@@ -47,14 +40,21 @@ from bench.workload import GARANT
 from bench.year import FIRST_YEAR, Recorded, Vendor
 from services.sla.checkpoints.store import CATALOG_KEY, CheckpointReader, CheckpointStore
 from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.fetching.range_reader import open_range_reader
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
 from shared import calendar, events
+from shared.events.codec import encode, encode_entry
 from shared.kafka.blocking_reader import partition_offsets
 from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import OutgoingRecord, append_records
 from shared.kafka.publish import service_broker
 from shared.kafka.topic_admin import ensure_topics, open_admin
+from shared.money import Amount
 from shared.runtime import logs
 from shared.settings import KafkaSettings
+from shared.terms.model import BUILT_IN
+from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 
 GOAL_S = 2.0

@@ -15,9 +15,6 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from fastapi.testclient import TestClient
-from shared.events import SubscriptionChanged, SubscriptionStarted
-from shared.events.codec import encode
-from shared.time import MINUTE, SECOND
 from sqlalchemy import Engine
 from structlog.testing import capture_logs
 
@@ -35,7 +32,10 @@ from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared.calendar import local_date
 from shared.database import open_engine
+from shared.events import SubscriptionChanged, SubscriptionStarted
+from shared.events.codec import encode
 from shared.runtime import logs
+from shared.time import MINUTE, SECOND
 from tests.billing.helper import credit
 from tests.commands.helper import TOKEN, serve_api
 from tests.console import console

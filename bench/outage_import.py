@@ -16,10 +16,6 @@ from typing import Any
 
 import msgspec
 from msgspec.structs import replace
-from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
-from shared.money import Amount
-from shared.time import DAY, HOUR, MINUTE, parse_instant
 
 from bench.baseline import NO_BASELINE, call_in_baseline
 from bench.row import Row
@@ -27,7 +23,11 @@ from services.sla.audit.outage_import.entries import Entry, join_entries
 from services.sla.audit.outage_import.plan import CorrectionKey, ObservedSpan, plan_import
 from services.sla.audit.outage_import.run import correction_event
 from services.sla.audit.present_history import apply_event
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
 from shared import events
+from shared.money import Amount
+from shared.time import DAY, HOUR, MINUTE, parse_instant
 
 _START = parse_instant("2025-01-01T00:00:00.000Z")
 _END = _START + 365 * DAY

@@ -24,16 +24,6 @@ from typing import Any
 
 from msgspec import structs
 from PIL import Image, ImageDraw, ImageFont
-from services.support.email.outbox import get_email, record_result, select_due_emails
-from services.support.email.smtp_client import Accepted
-from services.support.profile.logo import encode_logo
-from services.support.profile.store import update_profile
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
-from shared.contracts.support.profile import Brand
-from shared.contracts.support.requests.invoice_email import InvoiceEmail
-from shared.money import Amount, format_amount
-from shared.time import HOUR
 from sqlalchemy import Engine
 
 from bench.baseline import NO_BASELINE, call_in_baseline
@@ -43,10 +33,20 @@ from services.billing.customers.parties import rates_for
 from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, write_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import draft_invoice
+from services.support.email.outbox import get_email, record_result, select_due_emails
+from services.support.email.smtp_client import Accepted
 from services.support.notifications.invoice_emails import queue_invoice_email
+from services.support.profile.logo import encode_logo
+from services.support.profile.store import update_profile
 from services.support.settings import SupportSettings
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
+from shared.contracts.support.profile import Brand
+from shared.contracts.support.requests.invoice_email import InvoiceEmail
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.locales.locale import Language
+from shared.money import Amount, format_amount
+from shared.time import HOUR
 from tests.support.helper import support_database
 
 GOAL_BYTES = 7_300

@@ -10,15 +10,14 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from services.sla.audit.evidence.replay_file import make_evidence
 from services.sla.projections.history import History
+from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot
 from shared.events.codec import encode_entry, encode_state
-from shared.time import parse_instant
-
-from services.sla.audit.evidence.replay_file import make_evidence
-from services.sla.projections.rules_version import RULES_VERSION
 from shared.kafka.blocking_reader import Record
+from shared.time import parse_instant
 
 FOLDER = Path(__file__).parent / "golden" / "python314"
 TERMS, START, *_ = (json.loads(line)["event"] for line in (FOLDER / "hour-24.jsonl").read_text().splitlines())

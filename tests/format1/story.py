@@ -14,11 +14,11 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 
 from kafka import KafkaProducer
-from shared.terms.model import BUILT_IN
-from shared.time import HOUR, MINUTE, format_instant
 
 from shared.calendar import add_months, local_date, month_of
 from shared.database import wall_clock
+from shared.terms.model import BUILT_IN
+from shared.time import HOUR, MINUTE, format_instant
 from tests.format1.old_release import ZAMMAD_SECRET, OldRelease
 from tests.waiting import eventually
 

@@ -8,8 +8,8 @@ import sys
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
-from shared.contracts.answer import pydantic_model
 
+from shared.contracts.answer import pydantic_model
 from shared.old_paths.table import METHODS, MODULES, NAMES
 from tests.source_files import ROOT, module, read_product
 

@@ -7,12 +7,12 @@ import unicodedata
 
 import pytest
 import yaml
-from shared.yaml_files import parse_mapping
 
 from services.billing.customers.parties import read_seller
 from services.probe.configuration import agents_file as probes
 from services.status.site import config as page_config
 from shared.user_input.yaml_text import MAX_FILE_BYTES, MAX_LINE_LENGTH, ConfigurationInvalid
+from shared.yaml_files import parse_mapping
 
 SELLER = """\
 name: Bäckerei Müller AG

@@ -16,9 +16,9 @@ from typing import Any
 
 import sqlalchemy as sa
 from alembic import op
-from shared.money import round_half_up
 
 from shared.calendar import term_start
+from shared.money import round_half_up
 
 revision = "20261225_price_rises"
 down_revision = "20261225_restored_events"
