@@ -22,9 +22,9 @@ from tests.billing.helper import CREDIT, ON_BOTH, book, credit, started
 from tests.commands.helper import garant, garant_json, refusal, run
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
+from tests.garant.client.test_api_documents import SUBSCRIPTION
+from tests.garant.client.test_endpoints import build_api, name_route
 from tests.shared.apis import APIS
-from tests.shared.contracts.test_api_documents import SUBSCRIPTION
-from tests.shared.contracts.test_endpoints import build_api, name_route
 from tests.support.helper import add_subscription
 
 CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/alerts/test")

@@ -1,5 +1,5 @@
 """Seeded histories of damaged events, and what they lead to. It needs only msgspec and tzdata, so that a
-release can run it on any Python: `PYTHONPATH=RELEASE python tests/shared/events/mutations.py HISTORIES`."""
+release can run it on any Python: `PYTHONPATH=RELEASE python tests/garant/events/mutations.py HISTORIES`."""
 
 from __future__ import annotations
 
