@@ -39,7 +39,7 @@ from tests.sla.story import Story, corrected, instant, november, started, state,
 from tests.sla.support_story import answered, opened, severity
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.usefixtures("kafka"), pytest.mark.smoke]  # Kafka cannot start after the browser
+pytestmark = pytest.mark.usefixtures("kafka")  # Kafka cannot start after the browser
 
 LISTS = ("/tickets", "/credits", "/invoices", "/statements")
 PAGES = ("/", "/months/2026-11", *LISTS, "/tickets/T-000001")

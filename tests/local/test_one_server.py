@@ -41,6 +41,7 @@ def write_files(root, domain="example.com", *more, status=0):
     return garant_in({})(*arguments, "--root", str(root), "--user", root.owner(), *more, status=status)
 
 
+@pytest.mark.slow
 def test_writing_the_files_again_keeps_the_operators_lines(tmp_path, clean_environment):
     settings = tmp_path / "var/lib/garant/garant.env"
     write_files(tmp_path)

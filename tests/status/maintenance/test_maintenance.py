@@ -25,8 +25,6 @@ from tests.status.targets.test_targets import ask, publish
 from tests.status.test_service import TOKEN, StatusPage
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.smoke
-
 
 @pytest.fixture
 def page(topics: KafkaSettings, tmp_path: Path) -> Iterator[StatusPage]:
@@ -156,6 +154,7 @@ def test_a_late_repeat_is_not_backdated_and_each_announcement_has_its_author(
     eventually(lambda: [one["author"] for one in ask(page, "GET", "/activity").json()] == ["olga", "anna"])
 
 
+@pytest.mark.smoke
 def test_a_plan_that_makes_no_sense_is_refused_with_its_field(page: StatusPage) -> None:
     now = wall_clock()
     backwards = plan(now, ends_at=format_instant(now)) | {"components": ["api"]}

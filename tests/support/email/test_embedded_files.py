@@ -79,6 +79,7 @@ def test_parts_that_are_nested_too_deeply_are_a_file() -> None:
     assert FILE.encode() in content
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_signed", [False, True])
 def test_a_large_pasted_file_takes_little_memory(is_signed: bool) -> None:
     email = html(f'<img src="data:image/svg+xml,{"%20&lt;😀 a long text" * 90_000}">')
