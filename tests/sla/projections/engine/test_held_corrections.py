@@ -112,6 +112,14 @@ def test_a_correction_without_a_batch_keeps_its_bytes():
     assert b"batch" not in encode(replace(UP_A, imported=True))
 
 
+def history_with_uptime(seed):
+    """A random history that has months to compare: some have no subscription to which uptime is promised."""
+    lines = lines_of((history, plan_history, v3_history)[seed % 3](seed))
+    story = Story()
+    closes_a_month = any(months(story.at(at).record(data)) for at, data in lines)
+    return lines if closes_a_month else history_with_uptime(seed + 999)
+
+
 def random_import(rng, lines, name):
     """Corrections of the history's targets in any order, which are recorded within three minutes."""
     events = [decoded_event(data) for _, data in lines]
@@ -131,7 +139,7 @@ def random_import(rng, lines, name):
 @pytest.mark.parametrize("seed", range(tries(30)))
 def test_batches_end_with_the_same_months_and_credits_as_single_corrections(seed):
     """Whole, interrupted or repeated, among other events, and with restarts."""
-    rng, lines = Random(seed), lines_of((history, plan_history, v3_history)[seed % 3](seed))
+    rng, lines = Random(seed), history_with_uptime(seed)
     imports = [line for name in "xyz" for line in random_import(rng, lines, name)]
     batched, single = Story(), Story()
     end = lines[-1][0] + HOUR, ClockAdvanced()
