@@ -39,6 +39,7 @@ from shared.database import PUBLISHING_CREDITS, DatabaseConfig
 from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
+from shared.database.long_lists import MAX_IN_QUERY as MAX_IN_QUERY
 from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
@@ -50,8 +51,6 @@ BILLING_DATABASE = DatabaseConfig(
     "subscriptions, credits and invoices",
 )
 
-MAX_IN_QUERY = 500
-"""How many subscriptions one query may name."""
 Among = Sequence[str] | None
 """The ids of up to MAX_IN_QUERY subscriptions to which a reading is confined; None: it is of all."""
 

@@ -7,13 +7,14 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Select
 
-_MAX_IN_QUERY = 500
+MAX_IN_QUERY = 500
+"""How many values one statement may name."""
 
 
 def in_parts(values: Iterable[Any]) -> Iterator[list[Any]]:
     """The values in order, in lists that are short enough for one statement."""
     ordered = sorted(values)
-    return (ordered[start : start + _MAX_IN_QUERY] for start in range(0, len(ordered), _MAX_IN_QUERY))
+    return (ordered[start : start + MAX_IN_QUERY] for start in range(0, len(ordered), MAX_IN_QUERY))
 
 
 def select_in(
