@@ -8,8 +8,8 @@ from pathlib import Path
 
 
 def main() -> None:
-    """Runs the command line. Other programs often have packages named `shared` or `services`, too, so their
-    folders come last in the module search path, and the processes that the command starts go without them."""
+    """Runs the command line. A folder with another program's `cli`, `services` or `shared` would hide
+    Garant's, so it is searched last here, and left out of the search path of child processes."""
     sys.path.sort(key=_hides_garant)
     os.environ["PYTHONSAFEPATH"] = "1"
     if inherited := os.environ.get("PYTHONPATH"):

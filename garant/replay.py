@@ -1,5 +1,5 @@
-"""Replays a history. The command `garant replay` does it in a process of its own, because it needs packages
-named `shared` and `services`, which the calling program may have, too."""
+"""Replays a history. The functions here run `garant replay` as a subprocess, because a replay needs
+Garant's `shared` and `services`, and the calling program may have its own packages of these names."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class ReplayFailed(OperatorError):
 
 
 class Replay(NamedTuple):
-    """What a history leads to."""
+    """The result of a replay: the events that the history causes, and its digests."""
 
     lines: list[bytes]
     """The JSON of each event, byte for byte as the SLA service publishes it."""

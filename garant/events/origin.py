@@ -1,6 +1,6 @@
 """The header `origin`, by which readers recognise a record that was published twice.
 
-They remember the highest origin of each stream, and drop the records that are not beyond it.
+A reader remembers the highest origin of each stream, and drops every record whose origin is not higher.
 """
 
 from __future__ import annotations

@@ -19,8 +19,8 @@ class HistoryRewound(OperatorError):
 class RepeatFilter:
     """Tells new events from repeats, which follow a crash of Garant or of the consumer.
 
-    Load it from `saved`, and store `save()`, in the transaction that has the event's effect. Its size grows
-    with the number of partitions, not with the number of events.
+    Store the result of `save()` in the same transaction as the event's effect, and pass that text as `saved`
+    to continue. The text grows with the number of partitions, not with the number of events.
     """
 
     def __init__(self, saved: str | None = None) -> None:

@@ -1,7 +1,7 @@
 """Runs a queue: a table whose rows wait for their `next_attempt_at` (ms).
 
-A row stays in its table until the result of an attempt is stored, so each is handled at least once. How a
-queue claims a row among several instances, and when it tries again, is its own.
+A row stays in its table until the result of an attempt is stored, so each is handled at least once. Each
+queue decides for itself how an instance claims a row, and when a failed row is tried again.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ async def run_queue(work: Callable[[], Awaitable[object]], beat: Callable[[], No
 
 
 def rest_until_work(engine: Engine, every_s: float, attempts: Collection[asyncio.Task[Any]] = ()) -> _Rest:
-    """A rest that ends when this process writes to the database or, while the queue has `attempts` under way,
-    when one of them ends. After `every_s` it ends anyway: for retries, and for other instances' writes."""
+    """Returns a `rest` for `run_queue`. It waits until one of the running `attempts` ends or, without any,
+    until this process writes. It waits `every_s` at most, to notice retries and other instances' writes."""
     writes = WriteWatch(engine)
     return lambda: (
         asyncio.wait(attempts, timeout=every_s, return_when=asyncio.FIRST_COMPLETED)
@@ -55,5 +55,5 @@ def select_due(queue: Table, now: int) -> Select[Any]:
 
 
 def back_off(last_pause: float, shortest: float, longest: float) -> float:
-    """The pause after another failure: twice the last one, which is 0 at first, within these limits."""
+    """The pause after another failure: twice `last_pause` (0 at first), kept within the two limits."""
     return min(max(2 * last_pause, shortest), longest)

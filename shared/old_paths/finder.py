@@ -22,7 +22,7 @@ _IN_MOVED_PACKAGES = {
 def install() -> None:
     # Ahead of Python's own finder, which would load the modules of a moved package a second time.
     sys.meta_path.insert(0, _Finder())
-    for name in sys.modules.keys() & {*NAMES, *METHODS}:  # `garant` does not import this package
+    for name in sys.modules.keys() & {*NAMES, *METHODS}:  # modules of `garant` may be loaded already
         _add_old_names(sys.modules[name])
 
 

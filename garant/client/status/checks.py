@@ -16,7 +16,7 @@ class HeaderResponse(Answer):
 
 
 class OptionsResponse(Answer):
-    """The options that are set. `ProbeOptions` describes them."""
+    """The options that are set for a check. The request `ProbeOptions` describes each field."""
 
     host: str | None = Field(None, exclude_if=is_unset)
     status: str | None = Field(None, exclude_if=is_unset)
@@ -31,7 +31,7 @@ class OptionsResponse(Answer):
 
 
 class CheckResponse(Answer):
-    """One probe of a target, in the form that a request takes as `ProbeCheck`."""
+    """One check of a target. Its JSON can be sent back unchanged in a request."""
 
     check: str
     required: bool = True

@@ -13,5 +13,5 @@ def cut_page(
     rows: list[_Row], most: int, following: Callable[[_Row], Mapping[str, object]]
 ) -> tuple[list[_Row], str]:
     """The first `most` rows, and the query of the next page, which `following` builds from the last of them.
-    Ask the service for one row more than `most`: without it, the query is empty."""
+    Pass up to `most` + 1 rows: the extra row shows that a next page exists. Otherwise the query is empty."""
     return rows[:most], urlencode(following(rows[most - 1])) if len(rows) > most else ""

@@ -1,4 +1,4 @@
-"""Which contacts may sign in to the portal by a link, and whose a session is."""
+"""Contacts' access to the portal: sends their sign-in links, and starts and checks their sessions."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from shared.database import lock_name
 
 
 def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:
-    """The contact who has the address (in lower case), if a request gets a link at `now` (ms)."""
+    """The contact with this address (in lower case), if they may be sent a link at `now` (ms)."""
     if (contact := find_by_address(connection, address)) is None:
         return None
     c = sign_in_links.c
