@@ -88,8 +88,8 @@ LAYERS = {
     ),
     "shared": (
         *("clock", "calendar", "topics", "settings", "locales", "security", "user_input"),
-        *("runtime", "tracing", "web", "kafka", "database", "service", "profile", "terms", "targets"),
-        *("figures", "alerts", "activity", "customer_import", "requests", "old_paths"),
+        *("runtime", "tracing", "conditions", "web", "kafka", "database", "service", "profile", "terms"),
+        *("targets", "figures", "alerts", "activity", "customer_import", "requests", "old_paths"),
     ),
     "services/billing": (
         *("tables", "migrations", "metrics", "runtime"),

@@ -16,7 +16,7 @@ app = click.Group(help="See the alerts that staff were sent, and send a test.")
 
 _CHECKS, _CHECK_EVERY_S = 30, 0.5
 _NOBODY = (
-    "Set GARANT_SUPPORT_STAFF or GARANT_SUPPORT_ALERT_TO for the support service, or add a webhook with "
+    "Invite somebody, set GARANT_SUPPORT_ALERT_TO for the support service, or add a webhook with "
     "`garant webhook add URL --alerts all`."
 )
 

@@ -32,6 +32,7 @@ from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from garant.errors import OperatorError
 from services.probe.configuration.agents_file import load
+from services.status.public.settings import PublicSettings
 from services.status.site.config import load as load_page
 from shared.security.tokens import service_token
 from shared.settings import KafkaSettings
@@ -110,6 +111,11 @@ def garant_programs(
     pages = {settings.status_port: "GARANT_STATUS_PORT"}
     if settings.public_apart:
         pages = {settings.origin_port: "GARANT_STATUS_ORIGIN_PORT"}
+    others = [("probe", port) for port in agents]
+    others += [("console", settings.console_port), ("portal", settings.portal_port)]
+    if settings.public_apart:
+        others.append(("status-page", PublicSettings().health_port))
+    watched = {"GARANT_STATUS_ALSO_WATCH": ",".join(f"{name}=http://{HOST}:{port}" for name, port in others)}
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
         _service("sla", settings.sla_port, sla),
@@ -120,7 +126,7 @@ def garant_programs(
             ("garant", "run", "status"),
             {**pages, settings.status_api_port: "GARANT_STATUS_API_PORT"},
             f"http://{HOST}:{settings.status_api_port}/ready",
-            _unless_set(_status_environment(home, settings, empty=empty)),
+            _unless_set(_status_environment(home, settings, empty=empty) | watched),
         ),
         _service("console", settings.console_port, console),
         *([] if settings.public_apart else [_service("portal", settings.portal_port)]),

@@ -14,6 +14,7 @@ from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
 from cli.platform.check_certificates import diagnose_certificates
+from cli.platform.check_conditions import describe_conditions
 from cli.platform.check_home import check_home_files
 from cli.platform.check_outside import OutsideSystem, configured_systems, try_systems
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
@@ -81,7 +82,8 @@ def check(
 
     Checks settings, secrets, topics and databases of the given services, or of all, and tries the outside
     systems that their settings name. Changes nothing. Prints one line per problem, saying what to change.
-    Exit status 1 if there are errors; an outside system that does not answer is a warning.
+    Exit status 1 if there are errors; an outside system that does not answer is a warning. So is each
+    condition that needs a person, if Garant is running.
     """
     if location is not None and probe_config is None:
         raise click.UsageError("--location needs --probe-config, the agents' file.")
@@ -114,6 +116,8 @@ def check(
             click.echo(f"warning: {one.service}: {why}", err=True)
     for system, (level, line) in found:
         click.echo(f"{level}: {system.user}: {system.name}: {line}", err=level != "ok")
+    for line in describe_conditions(home):
+        click.echo(f"warning: {line}", err=True)
     if file_mistakes or kafka_mistakes or refused or any(one.mistakes for one in inputs):
         raise SystemExit(1)
 

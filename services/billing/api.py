@@ -6,12 +6,15 @@ Every route except health and metrics requires `Authorization: Bearer TOKEN`. Lo
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
+from functools import partial
 
 from fastapi import FastAPI
 from sqlalchemy import Engine
 
 from services.billing import metrics
+from services.billing.conditions import find_conditions
 from services.billing.credits.api.credits import credit_routes
 from services.billing.credits.api.ledger import ledger_routes
 from services.billing.credits.api.review import review_routes
@@ -32,9 +35,11 @@ from services.billing.subscriptions.api import subscription_routes, taken_id_rou
 from services.billing.tables import activity, credit_notes, invoices, subscriptions
 from services.billing.transfers.connectors.connector import Connector
 from shared.activity.api import log_activity
+from shared.conditions.watch import ConditionWatch
 from shared.database import Clock
 from shared.web.api import (
     Check,
+    add_conditions,
     add_health,
     add_portal_routes,
     guard_bodies,
@@ -60,6 +65,8 @@ def build_api(
     leads to the system that issues the invoices. `partitions` is how many subscription.events has."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
+    find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock)
+    add_conditions(api, ConditionWatch("billing", metrics.REGISTRY, ready, find, clock))
     guard_bodies(api, TOKEN, token)
     needs_token = guarded(TOKEN, token)
     has_stripe = getattr(connector, "name", None) == "stripe"

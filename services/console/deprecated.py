@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, cast
 
-from garant.client import ServiceClient
+from msgspec import Struct
+
+from garant.client import ServiceClient, send_request
 from garant.client.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS, LIST_OWN_INVOICES
+from garant.client.billing.stripe_sync import StripeSync
 from garant.client.endpoint import Endpoint
+from garant.client.support.backups import BackupState
+from garant.client.support.help_desks import HelpDeskStatus
+from garant.time import HOUR, parse_instant
 from services.console.lookups.budgets import Shape, fetch_budgets
 from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.lists import read_list, read_with_account
 from services.console.screens.terms.controls import CONTROLS
-from services.console.staff.task import call_if_offered
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.task import Task, call_if_offered
+from shared.alerts.wording import describe_expiry
+from shared.security.certificate_watch import list_expiring
 
 Row = Mapping[str, Any]
 
@@ -48,3 +58,119 @@ def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: 
     """Like `fetch_budgets`, for the budgets or causes at `path`."""
     rows = fetch_budgets(status, Endpoint("GET", path.replace("%", "%%"), list[Any]), **query)
     return None if rows is None else [shape.model_validate(row) for row in rows]
+
+
+class ServiceHealth(Struct, frozen=True):
+    """`state`: ready, not-ready or away. `problems`: what the service says is wrong. `certificates`: the
+    name and expiry (ms) of each that is due for renewal."""
+
+    name: str
+    state: str
+    problems: tuple[str, ...] = ()
+    certificates: tuple[tuple[str, int], ...] = ()
+
+
+def read_health(service: ServiceClient) -> ServiceHealth:
+    """Whether a service does its work; it need not answer."""
+    try:
+        response = send_request("GET", f"{service.url}/ready", timeout_s=3.0)
+        body: Any = response.json()
+        problems = tuple(map(str, body.get("wrong", ())))
+        expiring = body.get("expiring_certificates", {})
+        certificates = tuple((name, parse_instant(at)) for name, at in expiring.items())
+    except (OSError, ValueError, AttributeError):
+        return ServiceHealth(service.name, "away")
+    return ServiceHealth(
+        service.name, "ready" if response.status == 200 else "not-ready", problems, certificates
+    )
+
+
+class Limit(Struct, frozen=True):
+    """A number of seconds that is a problem beyond `most`: `text` says so, and `runbook` what to do.
+    The alerts have the same limits."""
+
+    metric: str
+    most: float
+    text: str
+    runbook: str
+
+
+def describe_backup(request: RequestContext, state: BackupState | None) -> Task | None:
+    """The last backup, with a tone if it is old or missing. None where `garant backup` is not in use."""
+    if state is None or not ((at := state.backed_up_at) or os.environ.get("GARANT_BACKUP_TARGET")):
+        return None
+    age = "none" if at is None else "old" if request.now - at > 36 * HOUR else "last"
+    tone = "" if age == "last" else "warn"
+    return Task("system", request.locale.text(f"backup_{age}"), "/system#backup", at=at, tone=tone)
+
+
+def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]) -> Iterator[Task]:
+    """A line for each expiring certificate of the services and of the console, naming who uses it."""
+    users: dict[tuple[int, str], list[str]] = {(one.at, one.name): [] for one in list_expiring()}
+    for service in services:
+        for name, at in service.certificates:
+            users.setdefault((at, name), []).append(service.name)
+    for number, ((at, name), names) in enumerate(sorted(users.items())):
+        title = describe_expiry(name, at, request.now, request.zone, request.locale.language)
+        detail = request.name_services(names) if names else ""
+        tone = "warn" if at > request.now else "down"
+        yield Task("system", title, "/system", detail, at, tone, f"certificate-{number}")
+
+
+def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: bool) -> Iterator[Task]:
+    """Lines for paused invoicing, an open review, and an old or missing backup."""
+    if is_held:
+        yield Task("invoices", request.locale.text("hold_title"), "/today/invoicing", tone="down")
+    if state and state.review:
+        yield Task("system", request.locale.text("restore_title"), "/today/restore", tone="down")
+    if (backup := describe_backup(request, state)) and backup.tone:
+        yield backup
+
+
+def help_desk_tasks(request: StaffRequest, status: HelpDeskStatus | None) -> Iterator[Task]:
+    """For Today: polls that keep failing, tickets to check, and those that lack a deadline until a match."""
+    for poll in status.polls if status else ():
+        if poll.is_failing:
+            title = request.locale.text("help_desk_failing", desk=poll.title)
+            yield Task(
+                "system", title, "/tickets/organizations", poll.problem, poll.complete_at, "down", poll.desk
+            )
+        if poll.uncertain_tickets:
+            title = request.locale.text("help_desk_uncertain", desk=poll.title, n=len(poll.uncertain_tickets))
+            yield Task("tickets", title, "/tickets/organizations", tone="warn", id=f"{poll.desk}-uncertain")
+    if status and status.unmatched:
+        yield Task(
+            "customers",
+            request.locale.text("unmatched_organizations", n=status.unmatched),
+            "/tickets/organizations",
+            tone="warn",
+        )
+
+
+def stripe_tasks(request: RequestContext, sync: StripeSync | None) -> Iterator[Task]:
+    """A line if Stripe cannot be read, and one for all subscriptions that cannot be mapped."""
+    locale, url = request.locale, "/customers/subscriptions/stripe"
+    if sync and sync.problem and sync.state == "following":
+        yield Task("customers", locale.text("stripe_problem"), url, sync.problem, tone="warn")
+    if sync and sync.unmapped:
+        usual = ("stripe_undecided", "stripe_usage", "stripe_interval")
+        reasons = " · ".join(locale.text(one) for one in usual if one in sync.unmapped)
+        title = locale.count("stripe_unmapped", sum(sync.unmapped.values()))
+        yield Task("customers", title, f"{url}#unmapped", reasons, tone="warn")
+
+
+class Problem(Struct, frozen=True):
+    """What is wrong, and the page that says what to do."""
+
+    text: str
+    runbook: str
+
+
+class Service(Struct, frozen=True):
+    """A `ServiceRow`, with the service's problems."""
+
+    health: ServiceHealth
+    to_read: int | None
+    to_publish: int | None
+    disk_used: float | None
+    problems: tuple[Problem, ...]

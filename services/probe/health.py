@@ -1,4 +1,4 @@
-"""The HTTP server of an agent: GET /live, /ready and /metrics."""
+"""The HTTP server of an agent: GET /live, /ready, /metrics and /conditions."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
 from services.probe.results.outbox import Outbox
+from shared.conditions.declarations import Finding
+from shared.conditions.watch import ConditionWatch
 from shared.security.proxies import refuse_public
 from shared.service.health import Server
 from shared.web.limits import limit_bodies
@@ -58,20 +60,24 @@ def application(
             body["request_problems"] = requests.problems
         return JSONResponse(body, 200 if is_ready else 503)
 
-    async def read_metrics(request: Request) -> Response:
-        if refusal := refuse_public(request.scope):
-            return refusal
+    async def update_metrics() -> list[Finding]:
         metrics.running.set(agent.running)
         metrics.spooled.set(len(outbox.spool))
         count(metrics.dropped, outbox.spool.dropped + outbox.overflowed)
         count(metrics.torn, outbox.spool.torn)
         metrics.request_problems.set(len(requests.problems or ()) if requests else 0)
         metrics.kafka_away.set(outbox.away)
+        return []  # the metrics show all of an agent's conditions
+
+    async def read_metrics(request: Request) -> Response:
+        if refusal := refuse_public(request.scope):
+            return refusal
+        await update_metrics()
         return Response(generate_latest(metrics.registry), media_type=CONTENT_TYPE_LATEST)
 
-    return Starlette(
-        routes=[Route("/live", live), Route("/ready", ready), Route("/metrics", read_metrics)],
-    )
+    conditions = ConditionWatch("probe", metrics.registry, list, update_metrics)
+    routes = {"/live": live, "/ready": ready, "/metrics": read_metrics, "/conditions": conditions.respond}
+    return Starlette(routes=[Route(path, answer) for path, answer in routes.items()])
 
 
 def server(app: Starlette) -> Server:

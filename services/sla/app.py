@@ -12,7 +12,7 @@ from typing import Any
 
 from faststream.asgi import AsgiFastStream
 from faststream.specification import AsyncAPI
-from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client import CONTENT_TYPE_LATEST, REGISTRY, generate_latest
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
@@ -25,6 +25,8 @@ from services.sla.runtime.gauges import GaugeUpdater
 from services.sla.runtime.sla_worker import SlaWorker
 from services.sla.runtime.uptime_worker import UptimeWorker
 from services.sla.settings import SlaSettings
+from shared.conditions.declarations import Finding
+from shared.conditions.watch import ConditionWatch
 from shared.kafka.permissions import ACCESS
 from shared.kafka.publish import service_broker
 from shared.kafka.security import watch_connection
@@ -57,13 +59,22 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
         return _respond(time.monotonic() - last_progress < _STUCK_AFTER_S)
 
     async def ready(request: Request) -> Response:
-        return _respond(uptime.ownership.assigned and sla.ready, **report_expiring(request.scope))
+        return _respond(not list_problems(), **report_expiring(request.scope))
 
     async def metrics(request: Request) -> Response:
         if refusal := refuse_public(request.scope):
             return refusal
         await gauges.update()
         return Response(generate_latest(), media_type=CONTENT_TYPE_LATEST)
+
+    def list_problems() -> list[str]:
+        return [] if uptime.ownership.assigned and sla.ready else ["it has not taken over its partitions"]
+
+    async def update_gauges() -> list[Finding]:
+        await gauges.update()
+        return []  # the metrics show all of this service's conditions
+
+    conditions = ConditionWatch("sla", REGISTRY, list_problems, update_gauges)
 
     async def targets(request: Request) -> Response:
         if refusal := refuse_public(request.scope):
@@ -107,6 +118,7 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
             ("/live", Route("/live", live)),
             ("/ready", Route("/ready", ready)),
             ("/metrics", Route("/metrics", metrics)),
+            ("/conditions", Route("/conditions", conditions.respond)),
             ("/targets", Route("/targets", targets)),
         ],
     )

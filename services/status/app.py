@@ -25,6 +25,7 @@ from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
+from services.status.conditions.jobs import ConditionRounds
 from services.status.evidence.builder import EvidenceBuilder
 from services.status.evidence.file_api import evidence_routes, portal_evidence_routes
 from services.status.evidence.signer import Signer
@@ -78,7 +79,7 @@ from shared.service.health import Heartbeat, PortTaken, check_port
 from shared.service.service_runner import Task, run_service
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS
-from shared.web.api import add_portal_routes
+from shared.web.api import add_conditions, add_portal_routes
 from shared.web.support_client import SupportClient
 
 log = structlog.get_logger()
@@ -203,6 +204,8 @@ async def _run(
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_STATUS_SUPPORT",
     )
+    rounds = ConditionRounds(settings, engine, support, projection, results, problems, clock)
+    add_conditions(api, rounds.watch)
     forms = build_forms(engine, lambda: writer.site, clock)
     feed = PageFeed(folder, lambda: writer.has_page)
 
@@ -233,6 +236,7 @@ async def _run(
             settings.gather_s,
         ),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
+        "conditions": partial(despite_faults, "conditions", rounds.run),
         "activity": partial(despite_faults, "activity", record_published, engine, kafka, clock),
         "brand": partial(despite_faults, "brand", BRANDS.follow, engine, support),
         "webhooks": partial(deliver_calls, engine, rules, clock),

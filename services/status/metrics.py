@@ -74,6 +74,9 @@ ALERTS_WAITING_OLDEST = _gauge(
     "Age of the oldest alert to staff that support or a webhook has not taken; 0 if there is none.",
 )
 
+CONDITIONS = _gauge(
+    "conditions", "Cases of each condition that needs a person, in any service.", "name", "urgency", "role"
+)
 ALERT_EMAILS = _counter(
     "alert_emails",
     "Alerts to staff, by what became of their emails: queued, no recipient, off, refused, given up.",

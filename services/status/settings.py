@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Literal
 
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
@@ -64,8 +65,28 @@ class StatusSettings(ServiceSettings):
     """Certificates that webhooks trust instead of the system's."""
     signing_key_file: Path | None = None
     """The private key that signs evidence. None: the service creates one, and keeps it in its database."""
+    condition_alerts: Literal["all", "without-rule", "none"] = "all"
+    """Which conditions go to email and chat. without-rule: those that no Prometheus rule has."""
+    conditions_every_s: float = Field(default=60.0, gt=0, le=100)
+    """How often the services are asked for their conditions, and the heartbeat is sent."""
+    also_watch: str = Field(default="", pattern=r"^([a-z-]+=https?://[^\s,]+,?)*$")
+    """Further processes to ask, such as agents: `probe=http://host:28091`, separated by commas."""
+    heartbeat_url: SecretStr = SecretStr("")
+    """The URL of an outside monitor, which is called while probes, projections and email work."""
 
     _check_addresses = field_validator("public_url", "url", "support_url", "console_url")(check_web_address)
+
+    @field_validator("heartbeat_url")
+    @classmethod
+    def _check_heartbeat_url(cls, url: SecretStr) -> SecretStr:
+        check_web_address(url.get_secret_value())
+        return url
+
+    @property
+    def also_watched(self) -> list[tuple[str, str]]:
+        """The names and URLs in `also_watch`."""
+        entries = (one.partition("=") for one in self.also_watch.split(",") if one)
+        return [(name, url.rstrip("/")) for name, _, url in entries]
 
     @property
     def silent_after_ms(self) -> int:

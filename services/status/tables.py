@@ -222,6 +222,14 @@ alert_checkpoints = Table(
 """How far staff were alerted about each target, ticket and subscription: nothing is sent twice. `value` is
 JSON, and `at` when it was written."""
 
+conditions = Table(
+    "conditions",
+    metadata,
+    Column("name", String(100), primary_key=True),
+    Column("cases", Text, nullable=False),
+)
+"""The conditions that hold, and how far staff were told of them. `cases` is a `TrackedCondition` as JSON."""
+
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)

@@ -11,7 +11,9 @@ from sqlalchemy import Engine
 
 from garant.client.support.profile import MAX_LOGO_BYTES
 from services.support import metrics
+from services.support.conditions import watch_conditions
 from services.support.contacts.api import contact_import_routes, contact_routes
+from services.support.email.imap.mailbox import MailboxState
 from services.support.email.sending.api import outbox_routes
 from services.support.help_desks.api import help_desk_routes
 from services.support.help_desks.zammad.api import BODY_BYTES, PATH, webhook_routes
@@ -33,7 +35,15 @@ from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
 from shared.activity.api import log_activity
 from shared.clock import Clock
-from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
+from shared.web.api import (
+    Check,
+    add_conditions,
+    add_health,
+    add_portal_routes,
+    guard_bodies,
+    guarded,
+    new_api,
+)
 from shared.web.batch import batch_routes
 from shared.web.limits import MAX_BODY_BYTES
 
@@ -65,11 +75,18 @@ _TAGS = [
 
 
 def build_api(
-    engine: Engine, settings: SupportSettings, token: str, clock: Clock, live: Check, ready: Check
+    engine: Engine,
+    settings: SupportSettings,
+    token: str,
+    clock: Clock,
+    live: Check,
+    ready: Check,
+    mailbox: MailboxState | None = None,
 ) -> FastAPI:
     """The application; `live` and `ready` answer /live and /ready."""
     api = new_api("Garant support")
     add_health(api, live, ready, metrics.REGISTRY)
+    add_conditions(api, watch_conditions(engine, settings, clock, ready, mailbox or MailboxState()))
     with_files = MAX_BODY_BYTES + settings.max_attachment_bytes * 3 // 2  # base64 adds a third
     larger = {"/tickets(/[^/]+/(response|notes))?": with_files, "/profile": 2 * MAX_LOGO_BYTES}
     guard_bodies(api, TOKEN, token, {PATH: BODY_BYTES}, larger)

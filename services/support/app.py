@@ -31,7 +31,6 @@ from services.support.help_desks.registry import desks_in_use
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.installation.rejections.consumer import follow_rejections
-from services.support.notifications.certificate_alerts import alert_of_certificates
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
@@ -127,7 +126,6 @@ async def _run(
         "notices": notices.run(),
         "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
-        "certificates": alert_of_certificates(engine, settings, clock),
         "packing": pack_emails(engine),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges"), settings),
     }
@@ -137,7 +135,7 @@ async def _run(
         parts["help desks"] = poll_help_desks(engine, settings, clock, may_ingest)
     if (relay := settings.relay()) is not None:
         parts["delivery"] = deliver_emails(engine, relay, settings.delivery(), clock, beat("delivery"))
-    api = build_api(engine, settings, token, clock, heartbeat.stuck, ready)
+    api = build_api(engine, settings, token, clock, heartbeat.stuck, ready, mailbox)
     for problem in mailbox_problems(settings, mailbox, watched=False):
         log.warning("support.problem", problem=problem)
     smtp_servers = await start_smtp_servers(engine, settings, clock, may_ingest)

@@ -89,7 +89,7 @@ class SupportSettings(ServiceSettings):
     are at risk or missed."""
     staff_language: Language = "fr"
     alert_to: Addresses = ()
-    """Who gets alerts by email, separated by commas; empty: `staff`."""
+    """Who gets alerts by email, separated by commas; empty: `staff`, or else the invited people by role."""
     alert_kinds: Annotated[str, AfterValidator(_check_kinds)] = "all"
     """Which alerts are emailed: all, none, or some of target, ticket, budget and outage."""
     reopen_days: int = Field(default=30, ge=0, le=3_650)

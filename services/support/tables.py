@@ -614,6 +614,14 @@ profile = Table(
 )
 """The vendor's profile, with a row for each field."""
 
+backup_failures = Table(
+    "backup_failures",
+    metadata,
+    Column("at", BigInteger, primary_key=True, autoincrement=False),
+    Column("reason", Text, nullable=False),
+)
+"""Why the last backup failed. It has one row at most, and none once a backup has succeeded."""
+
 skipped_steps = Table(
     "skipped_steps",
     metadata,

@@ -13,6 +13,7 @@ from garant.client.support.staff_alerts import (
     AlertedTarget,
     AlertedTicket,
     BudgetsUsed,
+    ConditionChanged,
     CreditSum,
     EmailsQuarantined,
     IbanChanged,
@@ -25,6 +26,7 @@ from garant.client.support.staff_alerts import (
 )
 from garant.money import format_amount
 from garant.time import MINUTE
+from shared.conditions.wording import link_case, word_advice, word_case
 from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language, Locale, read_translations
@@ -93,6 +95,9 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
                 "iban_at": writer.time(about.at),
             }
             rows = ((writer.text(key), value or "–") for key, value in values.items())
+        case ConditionChanged():
+            title, rows = writer.condition_title(about), writer.condition_rows(about)
+            path = link_case(about.condition, about.cases[0])
         case TrialAlert():
             title, path = writer.text("test"), "/"
             rows = iter([(writer.text("test_sent"), writer.time(alert.at))])
@@ -233,6 +238,28 @@ class _Writer:
         for one in about.subscriptions:
             yield _whose(one.account, one.subscription), word_termination(one.right, self._locale.language)
         yield from self._others(about.count, about.subscriptions)
+
+    def condition_title(self, about: ConditionChanged) -> str:
+        first = word_case(about.condition, about.cases[0], self._locale, self._alert.zone)
+        more = (
+            f" ({self.text('and_more', n=self._locale.number(about.count - 1))})" if about.count > 1 else ""
+        )
+        key = "resolved" if about.type == "condition.ended" else about.condition.urgency
+        return self.text(f"condition_{key}", sentence=first + more)
+
+    def condition_rows(self, about: ConditionChanged) -> Iterator[Row]:
+        has_ended = about.type == "condition.ended"
+        for case in about.cases:
+            if about.count > 1:
+                sentence = word_case(about.condition, case, self._locale, self._alert.zone)
+                yield self.text("problem"), sentence
+            if case.detail and not has_ended:
+                yield self.text("reason"), case.detail
+        yield from self._others(about.count, about.cases)
+        if has_ended:
+            yield self.text("what_to_do"), self.text("nothing_to_do")
+        else:
+            yield self.text("what_to_do"), word_advice(about.condition, self._locale)
 
     def _causes(self, targets: Sequence[str]) -> Iterator[Row]:
         if targets:

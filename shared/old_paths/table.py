@@ -346,6 +346,7 @@ MODULES = {
     "services.support.inbox.sender_authentication": "services.support.email.reading.sender_authentication",
     "services.support.inbox.severity": "services.support.email.reading.severity",
     "services.support.inbox.threads": "services.support.email.reading.threads",
+    "services.support.notifications.certificate_alerts": "services.support.deprecated",
     "services.support.plans": "services.support.subscriptions.plans",
     "services.support.profile": "services.support.installation.profile",
     "services.support.profile.api": "services.support.installation.profile.api",
@@ -773,12 +774,18 @@ NAMES: dict[str, dict[str, str]] = {
         "services.billing.customers.api": "vat_routes",
     },
     "services.console.lookups.budgets": {"services.console.deprecated": "read_budgets"},
+    "services.console.lookups.service_health": {
+        "services.console.deprecated": "ServiceHealth read_health",
+        "shared.conditions.collect": "SERVICES",
+    },
     "services.console.portal.pages.lists": {"services.console.deprecated": "ask_billing read_page"},
     "services.console.screens.customers.customer": {"services.console.deprecated": "Row"},
     "services.console.screens.system": {
-        "services.console.screens.system.system": (
-            "Agents Limit Problem Service certificate_tasks find_service show show_mailbox"
-        )
+        "services.console.deprecated": "Limit Problem Service certificate_tasks",
+        "services.console.screens.system.system": "Agents find_service show show_mailbox",
+    },
+    "services.console.screens.system.system": {
+        "services.console.deprecated": "Limit Problem Service certificate_tasks describe_backup"
     },
     "services.console.screens.terms.section_fields": {"services.console.deprecated": "list_used_options"},
     "services.console.screens.terms.terms_fields": {
@@ -792,11 +799,14 @@ NAMES: dict[str, dict[str, str]] = {
     "services.console.screens.terms.wording": {
         "shared.terms.fields.kinds": "describe_allowance describe_hours"
     },
+    "services.console.screens.tickets.organizations": {"services.console.deprecated": "help_desk_tasks"},
     "services.console.screens.tickets.screen": {"services.console.pages.forms": "name_choices"},
     "services.console.screens.today": {
         "services.console.screens.today.today": "resolve_rejection show skip_step",
         "services.console.staff.task": "Task",
     },
+    "services.console.screens.today.restore": {"services.console.deprecated": "restore_tasks"},
+    "services.console.screens.today.subscription_tasks": {"services.console.deprecated": "stripe_tasks"},
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
     "services.probe.checks.http": {"services.probe.prometheus.credentials": "tls_context"},
     "services.probe.configuration.agents_file": {

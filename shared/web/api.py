@@ -16,8 +16,10 @@ from starlette.datastructures import Headers
 from starlette.types import Scope
 
 from garant.client.author import set_author
+from garant.client.conditions import ActiveCondition
 from garant.client.tokens import Token, TokenMissing, environment_token
 from garant.errors import Conflict, InvalidRequest, NotFound, Unavailable
+from shared.conditions.watch import ConditionWatch
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.security.tokens import PORTAL_TOKEN
@@ -186,3 +188,8 @@ def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegis
         if refusal := refuse_public(request.scope):
             return refusal
         return Response(generate_latest(registry), media_type=CONTENT_TYPE_LATEST)
+
+
+def add_conditions(api: FastAPI, watch: ConditionWatch) -> None:
+    """Adds GET /conditions. Like /metrics it needs no token, and is refused to the public."""
+    api.get("/conditions", tags=["health"], response_model=list[ActiveCondition])(watch.respond)

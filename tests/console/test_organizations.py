@@ -6,7 +6,8 @@ from playwright.sync_api import expect
 
 from garant.client import SUPPORT
 from garant.home import home_folder
-from services.console.screens.tickets.organizations import help_desk_tasks, suggest_accounts
+from services.console.deprecated import help_desk_tasks
+from services.console.screens.tickets.organizations import suggest_accounts
 from services.support.help_desks.apply_ticket import apply_ticket
 from services.support.help_desks.desk_ticket import DeskOrganization, DeskTicket
 from services.support.settings import SupportSettings

@@ -30,7 +30,10 @@ class SentAlert(Answer):
     webhooks: list[AlertCall]
 
 
-LISTED_ON_REQUEST = ("iban.changed", "ticket.quarantined", "budget.may_terminate")
+LISTED_ON_REQUEST = (
+    *("iban.changed", "ticket.quarantined", "budget.may_terminate"),
+    *("condition.began", "condition.ended"),
+)
 """The types of alerts that older programs would refuse."""
 LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
 GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)

@@ -25,3 +25,5 @@ GET_BACKUPS = Endpoint("GET", "/backups", BackupState)
 CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
 REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
 """Records that a backup has just succeeded. It takes no body."""
+REPORT_BACKUP_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
+"""Records that a backup has just failed. Its body has the `reason`, of 1,000 characters at most."""

@@ -31,6 +31,9 @@ class SetupResponse(Answer):
     over_budget: int = Field(
         default=0, description="How many emails to customers and subscribers wait because of that limit"
     )
+    alert_recipients: list[str] | None = Field(
+        default=None, description="Who gets any alerts by email; empty if none can be sent"
+    )
 
 
 GET_SETUP = Endpoint("GET", "/setup", SetupResponse)

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Literal, get_args, get_type_hints
 
 from garant.client.answer import Field
 from garant.client.billing.seller import IbanChange
+from garant.client.conditions import ConditionCase, ConditionKind
 from garant.client.fields import Money, Time
 from garant.client.reading import ReadWith, read
 from garant.client.status.account_month import TerminationRight
@@ -141,6 +142,15 @@ class IbanChanged(IbanChange):
     type: Literal["iban.changed"] = "iban.changed"
 
 
+class ConditionChanged(Figures):
+    """Goes to every chat that gets any alerts, and by email to the people with the condition's role."""
+
+    type: Literal["condition.began", "condition.ended"]
+    condition: ConditionKind
+    count: int
+    cases: list[ConditionCase] = Field(min_length=1)
+
+
 class TrialAlert(Figures):
     """Goes to all who get any alerts."""
 
@@ -156,6 +166,7 @@ AlertSubject = (
     | TrialAlert
     | EmailsQuarantined
     | TerminationRightsGained
+    | ConditionChanged
 )
 
 
@@ -178,4 +189,4 @@ class StaffAlert(Figures):
 
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
         """Whether somebody who chose these kinds gets it."""
-        return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "iban", "test")
+        return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "iban", "condition", "test")

@@ -1,31 +1,20 @@
-"""How the services are, as they say themselves: /ready and /metrics."""
+"""How the services are, as they say themselves."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
-from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
+from garant.client import BILLING, STATUS, SUPPORT, ServiceClient, send_request
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
 from garant.errors import OperatorError
-from garant.time import MINUTE, parse_instant
+from garant.time import MINUTE
 from services.console.lookups.budgets import TIGHT
+from shared.conditions.collect import collect_conditions, drop_pending
 
-SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 _TIMEOUT_S = 3.0
-
-
-class ServiceHealth(Struct, frozen=True):
-    """`state`: ready, not-ready or away. `problems`: what the service says is wrong. `certificates`: the
-    name and expiry (ms) of each that is due for renewal."""
-
-    name: str
-    state: str
-    problems: tuple[str, ...] = ()
-    certificates: tuple[tuple[str, int], ...] = ()
 
 
 class Metric(Struct, frozen=True):
@@ -34,21 +23,6 @@ class Metric(Struct, frozen=True):
     name: str
     labels: Mapping[str, str]
     value: float
-
-
-def read_health(service: ServiceClient) -> ServiceHealth:
-    """Whether a service does its work; it need not answer."""
-    try:
-        response = send_request("GET", f"{service.url}/ready", timeout_s=_TIMEOUT_S)
-        body: Any = response.json()
-        problems = tuple(map(str, body.get("wrong", ())))
-        expiring = body.get("expiring_certificates", {})
-        certificates = tuple((name, parse_instant(at)) for name, at in expiring.items())
-    except (OSError, ValueError, AttributeError):
-        return ServiceHealth(service.name, "away")
-    return ServiceHealth(
-        service.name, "ready" if response.status == 200 else "not-ready", problems, certificates
-    )
 
 
 def read_metrics(service: ServiceClient) -> list[Metric]:
@@ -79,7 +53,7 @@ def read_counters() -> dict[str, object]:
     return {
         **counters,
         "budgets": _read_tight_budgets(),
-        "system": [read_health(service) for service in SERVICES],
+        "system": [(one.name, len(one.cases)) for one in drop_pending(collect_conditions())],
     }
 
 

@@ -17,7 +17,7 @@ _T = TypeVar("_T")
 class Task(Struct, frozen=True):
     """Something that somebody should do. `icon` says what it is about, `at` (ms) is when it is or was due, or
     began. `id` tells lines apart that lead to the same page. A ticket can have a second deadline,
-    `resolve_by` (ms)."""
+    `resolve_by` (ms). A condition has `advice`, with commands between backticks, and may have a `runbook`."""
 
     icon: str
     title: str
@@ -28,6 +28,8 @@ class Task(Struct, frozen=True):
     id: str = ""
     resolve_by: int | None = None
     resolution_tone: str = ""
+    advice: str = ""
+    runbook: str = ""
 
 
 def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], *ids: str, **query: Any) -> _T | None:

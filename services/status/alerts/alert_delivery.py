@@ -31,7 +31,7 @@ log = structlog.get_logger()
 _CHECK_EVERY_S = 2.0
 _AT_ONCE = 20
 _REASONS = {
-    "no recipient": "set GARANT_SUPPORT_STAFF or GARANT_SUPPORT_ALERT_TO for the support service",
+    "no recipient": "invite somebody, or set GARANT_SUPPORT_ALERT_TO for the support service",
     "off": "the support service's GARANT_SUPPORT_ALERT_KINDS leaves it out",
     "refused": "the support service cannot read it; run the same release of both services",
 }

@@ -8,6 +8,7 @@ from sqlalchemy import Connection
 
 from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
+from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
@@ -36,5 +37,6 @@ def hand_over(connection: Connection, settings: SupportSettings, ticket: str, cl
     title = locale.text("assigned", ticket=ticket, account=row.account, name=name)
     rows = [(locale.text(key), value) for key, value in values.items() if value]
     text = AlertText(title, rows, f"/tickets/{quote(ticket, safe='')}", locale.text("console"))
-    key, to = f"{ticket} {row.assignee} {row.assigned_at}", [address] if address else settings.staff
+    key = f"{ticket} {row.assignee} {row.assigned_at}"
+    to = [address] if address else list_ticket_staff(connection, settings)
     email_staff(connection, settings, key, "assigned", text, clock, row.contact, to)

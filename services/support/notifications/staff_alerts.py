@@ -8,14 +8,16 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
+from garant.choices import Role
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import AlertReceipt
-from garant.client.support.staff_alerts import IbanChanged, StaffAlert, UrgentTickets
+from garant.client.support.staff_alerts import ConditionChanged, IbanChanged, StaffAlert, UrgentTickets
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.pending_notifications import make_id
+from services.support.notifications.recipients import list_alert_recipients
 from services.support.settings import SupportSettings
 from services.support.tables import staff, tickets
 from shared.alerts.kinds import parse_kinds
@@ -25,6 +27,13 @@ from shared.database import Clock, lock_name
 log = structlog.get_logger()
 
 _LONGEST_VALUE = 1_000
+_ROLES = {
+    "target": Role.OPERATIONS,
+    "outage": Role.OPERATIONS,
+    "budget": Role.OPERATIONS,
+    "ticket": Role.SUPPORT,
+}
+"""Whom each kind of alert is meant for. A test and a change of IBAN are meant for everybody."""
 
 
 def queue_alert(
@@ -43,7 +52,11 @@ def queue_alert(
     subject, contact = _find_subject(connection, alert)
     if subject:
         text = replace(text, rows=[*text.rows, (locale.text("subject"), subject)])
-    ids = email_staff(connection, settings, alert.alert, alert.about.type, text, clock, contact)
+    role = (
+        about.condition.role if isinstance(about, ConditionChanged) else _ROLES.get(about.type.split(".")[0])
+    )
+    to = list_alert_recipients(connection, settings, role)
+    ids = email_staff(connection, settings, alert.alert, about.type, text, clock, contact, to)
     return AlertReceipt(state="queued" if ids else "no recipient", emails=ids)
 
 
@@ -59,7 +72,7 @@ def email_staff(
 ) -> list[str]:
     """Queue `text` for `to`, or else the recipients of alerts, once for `alert`. Returns the emails' ids."""
     settings = apply_profile(connection, settings)
-    addresses = dict.fromkeys(one.lower() for one in to or settings.alert_to or settings.staff)
+    addresses = dict.fromkeys(one.lower() for one in to or list_alert_recipients(connection, settings))
     language, locale = settings.staff_language, alert_locale(settings.staff_language)
     values = {
         "title": text.title,

@@ -19,6 +19,7 @@ from services.support.contacts.contacts import list_notified_contacts
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
+from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import TermsUnknown, find_notice
 from services.support.settings import SupportSettings
@@ -108,7 +109,10 @@ def _write_notification(
 
 def _find_recipients(connection: Connection, settings: SupportSettings, row: Row[Any]) -> Sequence[Recipient]:
     if row.kind in ("at-risk", "missed"):
-        return [Recipient(address, "", settings.staff_language) for address in settings.staff]
+        return [
+            Recipient(address, "", settings.staff_language)
+            for address in list_ticket_staff(connection, settings)
+        ]
     return [
         Recipient(contact.addresses[0], contact.name, contact.language, contact.contact)
         for contact in list_notified_contacts(connection, row.account)

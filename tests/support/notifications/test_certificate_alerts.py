@@ -7,7 +7,7 @@ from email import message_from_bytes, policy
 from sqlalchemy import Engine, select
 
 from garant.time import DAY, parse_instant
-from services.support.notifications.certificate_alerts import queue_certificate_alerts
+from services.support.deprecated import queue_certificate_alerts
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import fixed_clock

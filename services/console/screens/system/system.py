@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from fastapi.responses import Response
 from msgspec import Struct
 
-from garant.client.support.backups import GET_BACKUPS, BackupState
+from garant.client.conditions import ActiveCondition
+from garant.client.support.backups import GET_BACKUPS
 from garant.client.support.inbox import COUNT_SKIPPED_EMAILS
 from garant.client.support.setup import GET_SETUP
-from garant.time import HOUR, SECOND
 from services.console.access.people import Role
-from services.console.lookups.service_health import SERVICES, Metric, ServiceHealth, read_health, read_metrics
+from services.console.lookups.conditions import condition_tasks, read_conditions
+from services.console.lookups.service_health import Metric, read_metrics
 from services.console.screens.system.customer_emails_page import (
     read_switches,
     save_customer_emails,
@@ -23,9 +23,8 @@ from services.console.screens.system.customer_emails_page import (
 from services.console.screens.system.seller_page import choose_issuer, save_seller, show_seller
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
-from services.console.staff.task import Task, call_if_offered
-from shared.alerts.wording import describe_expiry
-from shared.security.certificate_watch import ALERT, list_expiring
+from services.console.staff.task import call_if_offered
+from shared.conditions.collect import SERVICES
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")
@@ -60,46 +59,18 @@ _TO_PUBLISH = (
     "garant_status_notifications_waiting",
 )
 _DISK_USED = "garant_disk_used_ratio"
-_DISK_USED_MOST = 0.85
-"""The alert has the same limit."""
+_CASES_MOST = 100
 
 
-class Limit(Struct, frozen=True):
-    """A number of seconds that is a problem beyond `most`: `text` says so, and `runbook` what to do.
-    The alerts have the same limits."""
+class ServiceRow(Struct, frozen=True):
+    """A service: whether it is ready, not-ready or away, how many events it has still to read and to publish,
+    and the used share of its disk. None where it does not say."""
 
-    metric: str
-    most: float
-    text: str
-    runbook: str
-
-
-_LIMITS = (
-    Limit("garant_sla_projection_age_seconds", 60, "behind", "GarantProjectionBehind"),
-    Limit("garant_billing_events_unpublished_oldest_seconds", 120, "unpublished", "GarantEventsNotPublished"),
-    Limit("garant_support_events_unpublished_oldest_seconds", 120, "unpublished", "GarantEventsNotPublished"),
-    Limit("garant_support_outgoing_emails_oldest_seconds", 900, "emails", "GarantEmailsWaiting"),
-    Limit("garant_sla_oldest_undecided_slot_seconds", 2_700, "undecided", "GarantSlotUndecided"),
-    Limit("garant_support_rejections_unread_seconds", 600, "rejections", "GarantRejectionsUnread"),
-)
-
-
-class Problem(Struct, frozen=True):
-    """What is wrong, and the page that says what to do."""
-
-    text: str
-    runbook: str
-
-
-class Service(Struct, frozen=True):
-    """A service: how many events it has still to read and to publish, and the used share of its disk. None
-    where it does not say."""
-
-    health: ServiceHealth
+    name: str
+    state: str
     to_read: int | None
     to_publish: int | None
     disk_used: float | None
-    problems: tuple[Problem, ...]
 
 
 class Agents(Struct, frozen=True):
@@ -112,31 +83,29 @@ class Agents(Struct, frozen=True):
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     """Every service and every location, with what to do where something is wrong."""
-    health = request.call_all({one.name: partial(read_health, one) for one in SERVICES})
+    read = request.start(partial(read_conditions, request.now))
     metrics = request.call_all({one.name: partial(read_metrics, one) for one in SERVICES})
-    services = [_service(request, health[one.name], metrics[one.name]) for one in SERVICES]
+    conditions = [one for one in read() or () if one.role == Role.OPERATIONS]
+    services = [_service(one.name, conditions, metrics[one.name]) for one in SERVICES]
+    away = {one.name for one in services if one.state == "away"}
     agents = [
         Agents(metric.labels["location"], int(metric.value))
         for metric in metrics["sla"]
         if metric.name == "garant_sla_silent_targets"
     ]
-    wrong = [one for one in services if one.problems or one.health.state != "ready"]
-    certificates = list(certificate_tasks(request, health.values()))
-    backup = None
-    if health["support"].state != "away":
-        backup = describe_backup(
-            request, request.start(lambda: call_if_offered(request.support, GET_BACKUPS))()
-        )
-    is_well = not wrong and not certificates and not any(one.silent_targets for one in agents)
+    tasks, backups, setup = [*condition_tasks(request, conditions, _CASES_MOST)], None, None
+    if "support" not in away:
+        backups = request.unless_away(lambda: call_if_offered(request.support, GET_BACKUPS))
+        setup = request.unless_away(lambda: call_if_offered(request.support, GET_SETUP))
     return request.render(
         "system.html",
         services=services,
         agents=sorted(agents, key=lambda one: one.location),
-        is_well=is_well and not (backup and backup.tone),
-        backup=backup,
-        certificates=certificates,
-        certificate_runbook=ALERT,
-        emails=None if health["billing"].state == "away" else read_switches(request),
+        is_well=not tasks and not any(one.silent_targets for one in agents),
+        tasks=tasks,
+        backed_up_at=backups and backups.backed_up_at,
+        recipients=setup and setup.alert_recipients,
+        emails=None if "billing" in away else read_switches(request),
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,
     )
@@ -172,51 +141,16 @@ def show_mailbox(request: StaffRequest) -> Response:
     )
 
 
-def describe_backup(request: RequestContext, state: BackupState | None) -> Task | None:
-    """The last backup, with a tone if it is old or missing. None where `garant backup` is not in use."""
-    if state is None or not ((at := state.backed_up_at) or os.environ.get("GARANT_BACKUP_TARGET")):
-        return None
-    age = "none" if at is None else "old" if request.now - at > 36 * HOUR else "last"
-    tone = "" if age == "last" else "warn"
-    return Task("system", request.locale.text(f"backup_{age}"), "/system#backup", at=at, tone=tone)
-
-
-def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]) -> Iterator[Task]:
-    """A line for each expiring certificate of the services and of the console, naming who uses it."""
-    users: dict[tuple[int, str], list[str]] = {(one.at, one.name): [] for one in list_expiring()}
-    for service in services:
-        for name, at in service.certificates:
-            users.setdefault((at, name), []).append(service.name)
-    for number, ((at, name), names) in enumerate(sorted(users.items())):
-        title = describe_expiry(name, at, request.now, request.zone, request.locale.language)
-        detail = request.name_services(names) if names else ""
-        tone = "warn" if at > request.now else "down"
-        yield Task("system", title, "/system", detail, at, tone, f"certificate-{number}")
-
-
-def _service(request: RequestContext, health: ServiceHealth, metrics: Sequence[Metric]) -> Service:
-    problems = tuple(_problems(request, health, metrics))
+def _service(name: str, conditions: Sequence[ActiveCondition], metrics: Sequence[Metric]) -> ServiceRow:
+    own = {one.name for one in conditions if any(case.subject == name for case in one.cases)}
+    state = "away" if "unreachable" in own else "not-ready" if "not_ready" in own else "ready"
     disk_used = max((one.value for one in metrics if one.name == _DISK_USED), default=None)
-    return Service(health, _sum(metrics, _TO_READ), _sum(metrics, _TO_PUBLISH), disk_used, problems)
+    return ServiceRow(name, state, _sum(metrics, _TO_READ), _sum(metrics, _TO_PUBLISH), disk_used)
 
 
 def _sum(metrics: Sequence[Metric], names: Sequence[str]) -> int | None:
     values = [metric.value for metric in metrics if metric.name in names]
     return int(sum(values)) if values else None
-
-
-def _problems(request: RequestContext, health: ServiceHealth, metrics: Sequence[Metric]) -> Iterator[Problem]:
-    if health.state == "away":
-        yield Problem(request.locale.text("no_answer"), "GarantServiceDown")
-    for problem in health.problems:
-        yield Problem(problem[:1].upper() + problem[1:], "GarantServiceDown")
-    for limit in _LIMITS:
-        worst = max((metric.value for metric in metrics if metric.name == limit.metric), default=0.0)
-        if worst > limit.most:
-            time = request.locale.rough_duration(int(worst) * SECOND)
-            yield Problem(request.locale.text(f"problem_{limit.text}", time=time), limit.runbook)
-    if any(metric.name == _DISK_USED and metric.value > _DISK_USED_MOST for metric in metrics):
-        yield Problem(request.locale.text("problem_disk"), "GarantVolumeFilling")
 
 
 @SCREEN.search

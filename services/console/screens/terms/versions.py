@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from datetime import date, timedelta
+from datetime import date
 from functools import partial
 
 from fastapi.responses import Response
 from msgspec import Struct
 
 from garant.client.status.terms import LIST_TERMS, TermsResponse
-from garant.terms import BUILT_IN, HolidayHours, Terms, Week
+from garant.terms import BUILT_IN, HolidayHours, Week
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.wording import (
     HEADINGS,
@@ -21,9 +21,7 @@ from services.console.screens.terms.wording import (
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
-from shared.user_input.holiday_lines import date_and_hours
-
-_HOLIDAYS_NOTICE = timedelta(days=90)
+from shared.terms.holidays import find_last_holiday, need_more_holidays
 
 
 class OpenDays(Struct, frozen=True):
@@ -75,29 +73,18 @@ def _describe_holidays_end(
     request: RequestContext, shown: TermsResponse, coming: list[TermsResponse]
 ) -> dict[str | None, tuple[str, bool]]:
     """For the base, and each plan that has support of its own: until when holidays are listed, and whether it
-    is time to publish more. A list counts until the end of its last year."""
-    soon = request.today + _HOLIDAYS_NOTICE
+    is time to publish more."""
     terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:
-        if (last := _find_last_holiday(terms, plan)) is None:
+        if (last := find_last_holiday(terms, plan)) is None:
             return request.locale.text("no_holidays"), False
-        is_continued = any(
-            (first_day - date(last.year, 12, 31)).days <= 1
-            and (not one.for_plan(plan).support or (_find_last_holiday(one, plan) or last).year >= soon.year)
-            for first_day, one in next_terms
-        )
-        is_due = shown.state == "in force" and last.year < soon.year and not is_continued
+        is_due = shown.state == "in force" and need_more_holidays(last, plan, next_terms, request.today)
         text = "holidays_run_out" if is_due else "holidays_until"
         return request.locale.text(text, day=request.locale.day(last)), is_due
 
     supports = {None: terms.support} | {name: plan.support for name, plan in terms.plans.items()}
     return {plan: describe(plan) for plan, support in supports.items() if support}
-
-
-def _find_last_holiday(terms: Terms, plan: str | None) -> date | None:
-    holidays = support.holidays if (support := terms.for_plan(plan).support) else ()
-    return max((date_and_hours(one)[0] for one in holidays), default=None)
 
 
 def _group_of(version: TermsResponse) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
@@ -14,13 +14,11 @@ from garant.client.support.help_desks import (
     LIST_ORGANIZATIONS,
     MATCH_ORGANIZATION,
     NO_SLA,
-    HelpDeskStatus,
     Organization,
 )
 from services.console.access.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from services.console.staff.task import Task
 from shared.user_input.words import fold_text, word_keys
 
 _ADDRESS = "/tickets/organizations"
@@ -101,21 +99,3 @@ def suggest_accounts(rows: Sequence[Organization], names: Mapping[str, str]) -> 
         elif one.contacts_account:
             suggested[one.organization] = one.contacts_account, "contacts"
     return suggested
-
-
-def help_desk_tasks(request: StaffRequest, status: HelpDeskStatus | None) -> Iterator[Task]:
-    """For Today: polls that keep failing, tickets to check, and those that lack a deadline until a match."""
-    for poll in status.polls if status else ():
-        if poll.is_failing:
-            title = request.locale.text("help_desk_failing", desk=poll.title)
-            yield Task("system", title, _ADDRESS, poll.problem, poll.complete_at, "down", poll.desk)
-        if poll.uncertain_tickets:
-            title = request.locale.text("help_desk_uncertain", desk=poll.title, n=len(poll.uncertain_tickets))
-            yield Task("tickets", title, _ADDRESS, tone="warn", id=f"{poll.desk}-uncertain")
-    if status and status.unmatched:
-        yield Task(
-            "customers",
-            request.locale.text("unmatched_organizations", n=status.unmatched),
-            _ADDRESS,
-            tone="warn",
-        )

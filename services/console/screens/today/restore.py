@@ -1,30 +1,17 @@
-"""Today's note on an old backup, and its pages for what waits after a restore."""
+"""Today's pages for what waits after a restore."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
 
 from fastapi.responses import Response
 
 from garant.client.billing import invoices
-from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS, BackupState
+from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.client.support.staff import LIST_STAFF
 from garant.money import Amount, format_amount, parse_amount
-from services.console.screens.system.system import describe_backup
 from services.console.staff.request import StaffRequest
-from services.console.staff.task import Task
-
-
-def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: bool) -> Iterator[Task]:
-    """Lines for paused invoicing, an open review, and an old or missing backup."""
-    if is_held:
-        yield Task("invoices", request.locale.text("hold_title"), "/today/invoicing", tone="down")
-    if state and state.review:
-        yield Task("system", request.locale.text("restore_title"), "/today/restore", tone="down")
-    if (backup := describe_backup(request, state)) and backup.tone:
-        yield backup
 
 
 def show_review(request: StaffRequest) -> Response:

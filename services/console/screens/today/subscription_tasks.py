@@ -1,4 +1,4 @@
-"""What Today says of subscriptions: those that are not measured or not mapped, and invoices that wait."""
+"""What Today says of subscriptions: those that are not measured, and invoices that wait."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from garant.client import quote_path
 from garant.client.billing.overview import BlockedInvoices, Dependents, ImportedInvoices
-from garant.client.billing.stripe_sync import StripeSync
 from garant.client.reading import read, takes_json
 from services.console.staff.request import RequestContext
 from services.console.staff.task import Task
@@ -73,15 +72,3 @@ def imported_tasks(request: RequestContext, imported: ImportedInvoices | None) -
         locale = request.locale
         sums = " + ".join(locale.money(total, currency) for currency, total in imported.totals.items())
         yield Task("invoices", locale.count("imported", imported.invoices), "/invoices/waiting", sums)
-
-
-def stripe_tasks(request: RequestContext, sync: StripeSync | None) -> Iterator[Task]:
-    """A line if Stripe cannot be read, and one for all subscriptions that cannot be mapped."""
-    locale, url = request.locale, "/customers/subscriptions/stripe"
-    if sync and sync.problem and sync.state == "following":
-        yield Task("customers", locale.text("stripe_problem"), url, sync.problem, tone="warn")
-    if sync and sync.unmapped:
-        usual = ("stripe_undecided", "stripe_usage", "stripe_interval")
-        reasons = " · ".join(locale.text(one) for one in usual if one in sync.unmapped)
-        title = locale.count("stripe_unmapped", sum(sync.unmapped.values()))
-        yield Task("customers", title, f"{url}#unmapped", reasons, tone="warn")

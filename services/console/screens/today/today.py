@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 
 from fastapi.responses import Response
 
@@ -23,13 +24,11 @@ from garant.client.status.targets import (
     TargetResponse,
 )
 from garant.client.status.terms import LIST_TERMS
-from garant.client.support.backups import GET_BACKUPS
-from garant.client.support.help_desks import GET_HELP_DESKS
 from garant.client.support.inbox import LIST_QUARANTINE, MessageWithText
 from garant.client.support.outbox import ListedEmail
 from garant.client.support.profile import GET_PROFILE
 from garant.client.support.rejections import RESOLVE_REJECTIONS
-from garant.client.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
+from garant.client.support.setup import GET_SETUP, SKIP_SETUP_STEP
 from garant.client.support.ticket_groups import group_tickets
 from garant.client.support.tickets import Ticket
 from garant.client.support.worklist import (
@@ -42,11 +41,9 @@ from garant.time import parse_instant
 from services.console.access.people import Role
 from services.console.lookups.batch import IF_OFFERED, Batch
 from services.console.lookups.budgets import NO_BUDGETS, TIGHT, BudgetWording, address_of_cause
-from services.console.lookups.service_health import SERVICES, ServiceHealth, read_health
+from services.console.lookups.conditions import condition_tasks, read_conditions
 from services.console.lookups.target_lists import TargetLists
 from services.console.screens.status_page.screen import pick
-from services.console.screens.system.system import certificate_tasks
-from services.console.screens.tickets.organizations import help_desk_tasks
 from services.console.screens.today import first_start, restore
 from services.console.screens.today.rejections import ROLES, ask_for_rejections
 from services.console.screens.today.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
@@ -55,7 +52,6 @@ from services.console.screens.today.subscription_tasks import (
     blocked_tasks,
     find_unmeasured,
     imported_tasks,
-    stripe_tasks,
     unmeasured_tasks,
 )
 from services.console.staff.request import StaffRequest
@@ -74,6 +70,7 @@ _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
 _RESOLUTION_TONES = {"at-risk": "warn", "missed": "down"}
 _REJECTIONS_MOST = 10
+_CASES_MOST = 5
 _STUCK_MOST = 10
 """Only the oldest stuck replies are listed, so that they leave room for targets that are down."""
 
@@ -81,16 +78,14 @@ _STUCK_MOST = 10
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     """What is late or broken, what is due next, and what waits for a decision."""
-    kept = request.console.target_lists
+    kept, conditions = request.console.target_lists, request.start(partial(read_conditions, request.now))
     with Batch(request, request.support) as support:
         ticket_groups = support.call(GET_TICKET_GROUPS, unless=IF_OFFERED, limit=_SHOWN_MOST)
         quarantine = support.call(LIST_QUARANTINE, automatic=False)
         undelivered_emails = support.call(LIST_UNDELIVERED_EMAILS)
         open_rejections = ask_for_rejections(request, support, _REJECTIONS_MOST + 1)
-        backups = support.call(GET_BACKUPS, unless=IF_OFFERED)
         setup = support.call(GET_SETUP, unless=IF_OFFERED)
         profile = support.call(GET_PROFILE, unless=IF_OFFERED)
-        help_desks = support.call(GET_HELP_DESKS, unless=IF_OFFERED)
     with Batch(request, request.billing) as billing:
         held_credits = billing.call(LIST_HELD_CREDITS, limit=_SHOWN_MOST)
         waiting_transfers = billing.call(
@@ -111,7 +106,6 @@ def show(request: StaffRequest) -> Response:
     with Batch(request, request.status) as status_database:
         open_incidents = status_database.call(LIST_INCIDENTS, open=True)
         terms = status_database.call(LIST_TERMS, unless=IF_OFFERED)
-    health = [read_health(service) for service in SERVICES]
 
     tickets, ticket_counts = _read_tickets(request, ticket_groups())
     emails, undelivered = quarantine() or [], undelivered_emails() or []
@@ -138,12 +132,10 @@ def show(request: StaffRequest) -> Response:
     shown = [ticket for group in tickets.values() for ticket in group]
     named = (shown, undelivered, held, finals, rejections, transfers, unmeasured[:_SHOWN_MOST], blocked)
     request.customers.read_names(one.account for rows in named for one in rows if one.account)
+    condition_lines = [*condition_tasks(request, conditions() or (), _CASES_MOST)]
     troubles = [
-        *restore.restore_tasks(request, backups(), is_held=hold() is not None),
+        *(one for one in condition_lines if one.tone == "down"),
         *_open_incidents(request, open_incidents() or ()),
-        *_services_not_well(request, health),
-        *certificate_tasks(request, health),
-        *help_desk_tasks(request, help_desks()),
         *_undelivered(request, [email for email in undelivered if email.state == "waiting"][-_STUCK_MOST:]),
     ]
     # A wide outage must not hide the rest.
@@ -163,14 +155,13 @@ def show(request: StaffRequest) -> Response:
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [_ticket(request, ticket) for ticket in tickets["others"]],
         "decide": [
+            *(one for one in condition_lines if one.tone != "down"),
             *imported_tasks(request, overview.imported if overview else None),
-            *stripe_tasks(request, overview.stripe if overview else None),
             *blocked_tasks(request, blocked),
             *_held_credits(request, held),
             *_transfer_problems(request, transfers),
             *_final_invoices(request, finals),
             *_undelivered(request, [email for email in undelivered if email.state != "waiting"]),
-            *_emails_over_budget(request, setup()),
             *_emails(request, emails),
         ],
     }
@@ -311,13 +302,6 @@ def _open_incidents(request: StaffRequest, incidents: Sequence[IncidentResponse]
         )
 
 
-def _services_not_well(request: StaffRequest, services: list[ServiceHealth]) -> Iterator[Task]:
-    for service in services:
-        if service.state != "ready":
-            title = request.locale.text(service.state, service=request.name_services([service.name]))
-            yield Task("system", title, "/system", "; ".join(service.problems), None, "down")
-
-
 def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) -> Iterator[Task]:
     for credit in credits:
         amount = request.locale.money(credit.amount, credit.currency)
@@ -372,11 +356,6 @@ def _undelivered(request: StaffRequest, emails: Sequence[ListedEmail]) -> Iterat
             email.bounced_at or email.created_at,
             "down" if is_stuck else "",
         )
-
-
-def _emails_over_budget(request: StaffRequest, setup: SetupResponse | None) -> Iterator[Task]:
-    if setup and setup.over_budget:
-        yield Task("email", request.locale.text("emails_over_budget", n=setup.over_budget), "/system/mailbox")
 
 
 def _emails(request: StaffRequest, emails: Sequence[MessageWithText]) -> Iterator[Task]:

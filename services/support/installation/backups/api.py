@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from fastapi import APIRouter, Response
+from typing import Annotated
+
+from fastapi import APIRouter, Body, Response
 from sqlalchemy import Engine, delete
 
 from garant.client.support.backups import BackupState
 from services.support.installation.backups.review import BACKED_UP_AT, read_review
-from services.support.tables import counters
+from services.support.tables import backup_failures, counters
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.database.outbox_restore import read_counter
+from shared.web.api import Text
 
 
 def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
@@ -24,9 +27,17 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/backups", status_code=204, response_class=Response)
     def report_backup() -> None:
-        """Record that a backup has just succeeded. Today warns once the last one is 36 hours old."""
+        """Record that a backup has just succeeded. Staff are alerted once the last one is 36 hours old."""
         with write_transaction(engine) as connection:
             upsert(connection, counters, {"name": BACKED_UP_AT, "last": clock()})
+            connection.execute(delete(backup_failures))
+
+    @routes.post("/backups/failure", status_code=204, response_class=Response)
+    def report_failure(reason: Annotated[Text, Body(embed=True)]) -> None:
+        """Record that a backup has just failed, and why. Staff are alerted."""
+        with write_transaction(engine) as connection:
+            connection.execute(delete(backup_failures))
+            upsert(connection, backup_failures, {"at": clock(), "reason": reason})
 
     @routes.delete("/backups/review", status_code=204, response_class=Response)
     def confirm_review() -> None:

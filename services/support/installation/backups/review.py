@@ -7,6 +7,7 @@ from sqlalchemy import Connection, delete, func, select
 from garant.client.support.backups import RestoreReview
 from services.support.tables import (
     activity,
+    backup_failures,
     counters,
     portal_sessions,
     sign_in_links,
@@ -25,7 +26,7 @@ DUMPED_AT = "restore.dumped_at"
 def start_review(connection: Connection, now: int) -> None:
     """Ends all sessions and links. A review that is open already keeps its times."""
     lock_name(connection, "contacts")
-    for table in (sign_in_links, portal_sessions, staff_links, staff_sessions):
+    for table in (sign_in_links, portal_sessions, staff_links, staff_sessions, backup_failures):
         connection.execute(delete(table))
     connection.execute(delete(counters).where(counters.c.name == BACKED_UP_AT))  # it was the old server's
     times = {RESTORED_AT: now, _CHANGED_AT: connection.scalar(select(func.max(activity.c.at))) or 0}

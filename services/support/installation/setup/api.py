@@ -9,9 +9,11 @@ from garant.client.support.setup import SetupResponse, SkippableStep
 from garant.email_address import domain_of
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
+from services.support.notifications.recipients import list_alert_recipients
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import skipped_steps
+from shared.alerts.kinds import parse_kinds
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
 
@@ -28,6 +30,8 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             terms = accepted_terms(connection)
             daily_limit = settings.sending_limits().per_day
             over_budget = count_over_budget(connection, daily_limit, clock(), TO_CUSTOMERS + TO_SUBSCRIBERS)
+            sends_alerts = settings.smtp_host and parse_kinds(settings.alert_kinds)
+            recipients = [*list_alert_recipients(connection, settings)] if sends_alerts else []
         return SetupResponse(
             address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
             sends=bool(settings.smtp_host),
@@ -41,6 +45,7 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             terms_zone=terms.zone if terms.accepted else None,
             daily_limit=daily_limit,
             over_budget=over_budget,
+            alert_recipients=recipients,
         )
 
     @routes.put("/skipped/{step}", status_code=204, response_class=Response)

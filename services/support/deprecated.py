@@ -1,4 +1,4 @@
-"""Emails staff about the expiring certificates that support depends on, among them Kafka's."""
+"""Released names of the support service that Garant itself no longer uses."""
 
 from __future__ import annotations
 

@@ -1,0 +1,40 @@
+"""The conditions that need a person, as each service reports them at `GET /conditions`."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from garant.choices import Role
+from garant.client.answer import Answer, Field
+
+
+class ConditionKind(Answer):
+    """Something that can go wrong, as the service that knows it declares it."""
+
+    name: str
+    urgency: Literal["urgent", "soon"] = Field(description="soon: it can wait until the next working day")
+    role: Role = Field(default=Role.OPERATIONS, description="Of the people who can mend it")
+    sentence: dict[str, str] = Field(description="By language, with placeholders for a case's values")
+    advice: dict[str, str] = Field(description="What to do, by language")
+    page: str = Field(default="/system", description="The page of the console that says more")
+    rules: list[str] = Field(default=[], description="The Prometheus alerts that bring the same news")
+    stops_heartbeat: bool = False
+    is_listed: bool = Field(default=False, description="Today lists its tickets, credits or targets instead")
+    has_own_alert: bool = Field(default=False, description="Staff get a more detailed alert instead")
+
+
+class ConditionCase(Answer):
+    """One thing that a condition holds for, such as one target."""
+
+    subject: str = Field(default="", description="Empty if the condition can have only one case")
+    value: float = Field(default=0, description="A count, a share, seconds, or a Unix time in seconds")
+    detail: str = Field(default="", description="The reason, in English")
+    stage: int = Field(default=0, description="It rises when the case gets worse, and staff are told again")
+    is_pending: bool = Field(default=False, description="It has not lasted long enough to need a person yet")
+    services: list[str] = Field(default=[], description="Those that report it")
+
+
+class ActiveCondition(ConditionKind):
+    """A condition that holds."""
+
+    cases: list[ConditionCase] = Field(min_length=1)

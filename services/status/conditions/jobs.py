@@ -1,0 +1,99 @@
+"""The round that the status service makes every minute: collect all conditions, tell staff, send the
+heartbeat."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+
+import structlog
+from sqlalchemy import Engine
+
+from garant.client import BILLING, SLA
+from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
+from services.status import metrics
+from services.status.conditions.finders import find_in_events, would_nobody_be_told
+from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
+from services.status.conditions.store import record_round
+from services.status.history.projection import PageProjection
+from services.status.settings import StatusSettings
+from services.status.targets.latest_results import LatestResults
+from shared.conditions.collect import collect_conditions, drop_pending
+from shared.conditions.declarations import Finding
+from shared.conditions.watch import ConditionWatch
+from shared.database import Clock, write_transaction
+from shared.web.api import Check
+from shared.web.support_client import SupportClient
+
+log = structlog.get_logger()
+
+_FIRST_ROUND_S = 15.0
+"""The other services may be starting, too."""
+
+
+class ConditionRounds:
+    """`ready` returns why this service is not ready. `watch` has its conditions, and passes on those of the
+    agents and the other processes that only it asks."""
+
+    def __init__(
+        self,
+        settings: StatusSettings,
+        engine: Engine,
+        support: SupportClient,
+        projection: PageProjection,
+        results: LatestResults,
+        ready: Check,
+        clock: Clock,
+    ) -> None:
+        self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
+        self._projection, self._results, self._ready = projection, results, ready
+        self._heartbeat_problem = ""
+        self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
+
+    async def run(self, beat: Callable[[], None]) -> None:
+        """Runs until it is cancelled or the database fails. A round that fails sends no heartbeat."""
+        every_s = self._settings.conditions_every_s
+        await asyncio.sleep(min(every_s, _FIRST_ROUND_S))
+        while True:
+            beat()
+            started = time.monotonic()
+            await self.make_round()
+            await asyncio.sleep(every_s - (time.monotonic() - started))
+
+    async def make_round(self) -> None:
+        """Raises DBAPIError."""
+        services = [(SLA.name, SLA.url), (BILLING.name, BILLING.url), ("support", self._settings.support_url)]
+        self.watch.passed_on = await asyncio.to_thread(collect_conditions, self._settings.also_watched)
+        found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
+        holding = drop_pending(found)
+        metrics.CONDITIONS.clear()
+        for one in holding:
+            metrics.CONDITIONS.labels(one.name, one.urgency, one.role).set(len(one.cases))
+        await asyncio.to_thread(self._tell, found, self._projection.state.terms.zone)
+        if url := self._settings.heartbeat_url.get_secret_value():
+            if obstacles := list_obstacles(holding):
+                log.warning("status.heartbeat.withheld", conditions=obstacles)
+            else:
+                self._heartbeat_problem = await asyncio.to_thread(send_heartbeat, url)
+
+    def _tell(self, found: Sequence[ActiveCondition], zone: str) -> None:
+        choice = self._settings.condition_alerts
+        has_readers = bool(found) and not would_nobody_be_told(self._engine, self._support)
+
+        def is_wanted(kind: ConditionKind) -> bool:
+            return has_readers and (choice == "all" or (choice == "without-rule" and not kind.rules))
+
+        with write_transaction(self._engine) as connection:
+            record_round(connection, found, is_wanted, self._clock(), zone, self._settings.console_url)
+
+    async def _find(self) -> list[Finding]:
+        if self._ready():
+            return []  # without Kafka or the database, the answers would be wrong
+        found = [*find_in_events(self._projection.state, self._results, self._clock())]
+        if self._heartbeat_problem:
+            found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
+        is_chosen = self._settings.condition_alerts == "none"
+        if not is_chosen and await asyncio.to_thread(would_nobody_be_told, self._engine, self._support):
+            found.append(("nobody_alerted", ConditionCase()))
+        return found

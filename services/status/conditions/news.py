@@ -1,0 +1,59 @@
+"""Decides, from one round of looking to the next, what staff are told of a condition.
+
+It counts rounds instead of time, so that neither a restart nor a change of the clock begins or ends anything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pydantic import BaseModel
+
+from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
+from garant.time import DAY
+
+ROUNDS = 3
+"""In how many rounds a case must be present before it is reported, or absent before it is over."""
+_REMIND_AFTER_MS = {"urgent": 7 * DAY, "soon": 30 * DAY}
+
+
+class TrackedCase(BaseModel):
+    """A case as it was last seen, in how many rounds it was `present`, and for how many it has been `absent`.
+    Staff last heard of it at `told_at` (ms), and the worst stage that they know is `told_stage`."""
+
+    case: ConditionCase
+    present: int = 0
+    absent: int = 0
+    told_at: int | None = None
+    told_stage: int = 0
+
+
+class TrackedCondition(BaseModel):
+    """A condition, with its cases by subject."""
+
+    kind: ConditionKind
+    cases: dict[str, TrackedCase] = {}
+
+    def note_round(self, found: ActiveCondition | None, unwell: Collection[str]) -> list[ConditionCase]:
+        """Counts a round. Returns the cases that staff have heard of, and that are now over. A case does not
+        end while a service that reported it is among the `unwell` ones, which may not know."""
+        present = {case.subject: case for case in found.cases} if found else {}
+        for subject, case in present.items():
+            one = self.cases.setdefault(subject, TrackedCase(case=case))
+            one.case, one.absent, one.present = case, 0, min(one.present + 1, ROUNDS)
+        for subject, one in self.cases.items():
+            if subject not in present and not any(service in unwell for service in one.case.services):
+                one.absent += 1
+        over = [self.cases.pop(subject) for subject, one in [*self.cases.items()] if one.absent >= ROUNDS]
+        return [one.case for one in over if one.told_at is not None]
+
+    def take_news(self, now: int) -> list[ConditionCase]:
+        """The cases that are new, have got worse, or are due for a reminder. They count as told at `now`."""
+        news = []
+        for one in self.cases.values():
+            is_due = one.told_at is None or abs(now - one.told_at) >= _REMIND_AFTER_MS[self.kind.urgency]
+            is_certain = one.present == ROUNDS and not one.absent and not one.case.is_pending
+            if is_certain and (is_due or one.case.stage > one.told_stage):
+                one.told_at, one.told_stage = now, max(one.told_stage, one.case.stage)
+                news.append(one.case)
+        return news

@@ -1,0 +1,1 @@
+"""Conditions that need a person: how a service declares and finds them, and how others collect them."""

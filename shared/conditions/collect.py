@@ -1,0 +1,77 @@
+"""Asks services for their conditions. Today, System, `garant platform check` and the alerts all do so."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from itertools import chain
+from urllib.parse import urlsplit
+
+from garant.client import BILLING, SLA, STATUS, SUPPORT, send_request
+from garant.client.conditions import ActiveCondition, ConditionCase
+from shared.conditions.declarations import group_findings, read_declarations
+
+SERVICES = (SLA, BILLING, SUPPORT, STATUS)
+"""Those that know all conditions between them: the status service passes on those of the agents."""
+UNWELL = ("unreachable", "not_ready")
+"""The conditions of a service whose other conditions may be unknown."""
+_TIMEOUT_S = 5.0
+_AT_ONCE = 16
+
+
+def collect_conditions(
+    services: Iterable[tuple[str, str]] | None = None, known: Iterable[ActiveCondition] = ()
+) -> list[ActiveCondition]:
+    """The conditions of `services`, each given as its name and URL, together with the `known` ones. The
+    default is SERVICES. A service that does not answer is a condition itself."""
+    asked = [(one.name, one.url) for one in SERVICES] if services is None else services
+    with ThreadPoolExecutor(_AT_ONCE) as threads:
+        found = [*chain.from_iterable(threads.map(lambda one: _ask_service(*one), asked)), *known]
+    findings = ((one.name, case) for one in found for case in one.cases)
+    return group_findings({one.name: one for one in found}, findings)
+
+
+def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:
+    """The conditions with only those cases that have lasted long enough to need a person."""
+    cut = ((one, [case for case in one.cases if not case.is_pending]) for one in conditions)
+    return [one.model_copy(update={"cases": cases}) for one, cases in cut if cases]
+
+
+def _ask_service(name: str, url: str) -> list[ActiveCondition]:
+    """Each instance knows only its own conditions, so a name with several addresses is asked at each."""
+    answers, problem = [], ""
+    for address in _list_addresses(url):
+        try:
+            answers.append(_ask_instance(name, address))
+        except (OSError, ValueError, LookupError, TypeError) as error:
+            problem = f"{url}: {error if isinstance(error, OSError) else 'the answer is not from Garant'}"
+    return [*chain.from_iterable(answers)] if answers else _describe("unreachable", name, problem)
+
+
+def _list_addresses(url: str) -> list[str]:
+    with suppress(OSError, ValueError):  # the request then says what is wrong
+        parts = urlsplit(url)
+        hosts = {one[4][0] for one in socket.getaddrinfo(parts.hostname, None, socket.AF_INET)}
+        if parts.scheme == "http" and len(hosts) > 1:
+            return [f"http://{host}:{parts.port or 80}{parts.path}" for host in sorted(hosts)]
+    return [url]
+
+
+def _ask_instance(name: str, url: str) -> list[ActiveCondition]:
+    response = send_request("GET", f"{url}/conditions", timeout_s=_TIMEOUT_S)
+    if response.status == 200:
+        return [ActiveCondition.model_validate(one) for one in response.json()]
+    if response.status not in (404, 421):
+        why = response.text[:300].strip() if response.status == 403 else ""  # a proxy is in between
+        raise ConnectionError(f"it answered {response.status}. {why}".strip())
+    # The console, the public processes and earlier releases can only say whether they are ready.
+    response = send_request("GET", f"{url}/ready", timeout_s=_TIMEOUT_S)
+    answer = dict(response.json())
+    return [] if response.status == 200 else _describe("not_ready", name, "; ".join(answer.get("wrong", ())))
+
+
+def _describe(condition: str, service: str, detail: str) -> list[ActiveCondition]:
+    case = ConditionCase(subject=service, detail=detail, services=[service])
+    return group_findings(read_declarations(), [(condition, case)])

@@ -1,0 +1,97 @@
+"""Finds the conditions of one service, whenever somebody asks for them."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+
+import structlog
+from prometheus_client import CollectorRegistry
+from starlette.requests import Request
+from starlette.responses import JSONResponse, Response
+
+from garant.client.conditions import ActiveCondition, ConditionCase
+from garant.time import DAY, MINUTE, SECOND
+from shared.clock import Clock, wall_clock
+from shared.conditions.declarations import Finding, MetricLimit, group_findings, read_declarations
+from shared.security.certificate_watch import list_expiring
+from shared.security.proxies import refuse_public
+
+log = structlog.get_logger()
+
+_CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
+"""How long before a certificate's expiry staff are told again."""
+
+
+class ConditionWatch:
+    """The conditions that `services/<service>/conditions.toml` declares, and those that any service can have.
+
+    `ready` returns why the service is not ready. `find` returns the cases that no metric shows; it runs
+    first, so it can also bring the metrics in `registry` up to date.
+    """
+
+    def __init__(
+        self,
+        service: str,
+        registry: CollectorRegistry,
+        ready: Callable[[], list[str]],
+        find: Callable[[], Awaitable[Iterable[Finding]]],
+        clock: Clock = wall_clock,
+    ) -> None:
+        self._service, self._registry, self._clock = service, registry, clock
+        self._ready, self._find = ready, find
+        self._declared = {**read_declarations(), **read_declarations(f"services.{service}")}
+        self._since: dict[tuple[str, str], int] = {}
+        self._grown: dict[str, tuple[float, float]] = {}
+        self.passed_on: list[ActiveCondition] = []
+        """The conditions of other processes that this service reports with its own."""
+
+    async def respond(self, request: Request) -> Response:
+        """What needs a person, as far as this service knows."""
+        return refuse_public(request.scope) or JSONResponse([one.model_dump() for one in await self.read()])
+
+    async def read(self) -> list[ActiveCondition]:
+        """The conditions that hold now. A service that cannot find them all counts as not ready."""
+        problems, now, findings = [*self._ready()], self._clock(), list[Finding]()
+        try:
+            findings += await self._find()
+        except Exception as error:  # as when the database is away: the metrics can still be read
+            log.warning("conditions.unknown", kind=type(error).__name__)
+            problems.append(f"it cannot look for problems ({type(error).__name__})")
+        if problems:
+            findings.append(("not_ready", ConditionCase(subject=self._service, detail="; ".join(problems))))
+        findings += [*find_expiring_certificates(now), *self._read_metrics(now / SECOND)]
+        keys = [(name, case.subject) for name, case in findings]
+        self._since = {key: self._since.get(key, now) for key in keys}
+        for name, case in findings:
+            lasted_ms = now - self._since[name, case.subject]
+            case.is_pending = 0 <= lasted_ms < self._declared[name].for_minutes * MINUTE
+            case.services = [self._service]
+        return group_findings(self._declared, findings) + self.passed_on
+
+    def _read_metrics(self, now_s: float) -> Iterator[Finding]:
+        for name, limit in ((name, one.when) for name, one in self._declared.items() if one.when):
+            metric, found = limit.metric.format(service=self._service), []
+            for family in self._registry.restricted_registry([metric]).collect():
+                for sample in family.samples:
+                    labels = {**sample.labels, "service": self._service}
+                    if limit.labels.items() <= labels.items() and not limit.unless.items() & labels.items():
+                        measured = self._measure(limit, sample.value, now_s)
+                        found.append((measured if limit.below else -measured, measured, sample.value, labels))
+            for _, measured, value, labels in sorted(found, key=lambda one: one[0]):  # the worst first
+                if stage := limit.count_passed(measured):
+                    subject, reason = labels.get(limit.each, ""), labels.get("reason", "")
+                    yield name, ConditionCase(subject=subject, value=value, detail=reason, stage=stage)
+
+    def _measure(self, limit: MetricLimit, value: float, now_s: float) -> float:
+        if limit.measure == "seconds since growth":
+            before, grown_at = self._grown.get(limit.metric, (0, float("-inf")))
+            self._grown[limit.metric] = value, now_s if value > before else grown_at
+            return now_s - self._grown[limit.metric][1]
+        return {"value": value, "seconds since": now_s - value, "seconds left": value - now_s}[limit.measure]
+
+
+def find_expiring_certificates(now: int) -> Iterator[Finding]:
+    """The certificates that this process depends on, and that should have been renewed by `now` (ms)."""
+    for one in list_expiring():
+        stage = sum(one.at - now <= left for left in _CERTIFICATE_STAGES_MS)
+        yield "certificate_expiring", ConditionCase(subject=one.name, value=one.at / SECOND, stage=stage)

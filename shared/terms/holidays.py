@@ -1,0 +1,31 @@
+"""When the public holidays of the terms run out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date, timedelta
+
+from garant.terms import Terms
+from shared.user_input.holiday_lines import date_and_hours
+
+_NOTICE = timedelta(days=90)
+
+
+def find_last_holiday(terms: Terms, plan: str | None) -> date | None:
+    """The last holiday of a plan, or of the base; None if it has none."""
+    holidays = support.holidays if (support := terms.for_plan(plan).support) else ()
+    return max((date_and_hours(one)[0] for one in holidays), default=None)
+
+
+def need_more_holidays(
+    last: date, plan: str | None, coming: Sequence[tuple[date, Terms]], today: date
+) -> bool:
+    """Whether it is time to publish the holidays that follow the `last` one. A list counts until the end of
+    its last year. `coming` has the terms that are not in force yet, each after its first day."""
+    soon = today + _NOTICE
+    is_continued = any(
+        (first_day - date(last.year, 12, 31)).days <= 1
+        and (not one.for_plan(plan).support or (find_last_holiday(one, plan) or last).year >= soon.year)
+        for first_day, one in coming
+    )
+    return last.year < soon.year and not is_continued
