@@ -49,6 +49,8 @@ def record_start(jars: Sequence[Path], run: Callable[[str], None]) -> None:
         new = recorded.with_suffix(f".{os.getpid()}")
         run(f"-XX:AOTCacheOutput={new}")
         if new.exists():
+            with new.open("rb") as file:
+                os.fsync(file.fileno())  # or a power cut would leave a part of it, which is never renewed
             new.replace(recorded)
         else:
             recorded.touch()  # an older Java, which records nothing

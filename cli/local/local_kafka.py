@@ -21,13 +21,17 @@ from garant.errors import OperatorError
 from shared.kafka.blocking_reader import BrokerUnreachable
 from shared.kafka.wait import wait_for_broker
 from shared.runtime.checkout import DEPLOY_FILES
-from shared.security.private_files import make_private_folder
+from shared.security.private_files import make_private_folder, write_atomically
 from shared.service.health import check_port
 from shared.settings import KafkaSettings
 
 DEPLOY = DEPLOY_FILES / "kafka"
 STOP_S = 30.0
 _START_S = 60.0
+_IDENTITY = "meta.properties"
+_BOOTSTRAP = "bootstrap.checkpoint"
+"""The features with which a new cluster begins. Kafka reads it at every start, but uses it only at the first,
+so a new one does no harm to a cluster that has records."""
 SMALL_AT_REST = (
     *("-Xms40m", "-XX:NewSize=8m", "-XX:NewRatio=5", "-XX:MinHeapFreeRatio=15", "-XX:MaxHeapFreeRatio=30"),
     *("-XX:-ShrinkHeapInSteps", "-XX:MarkSweepDeadRatio=0", "-XX:TrimNativeHeapInterval=60000"),
@@ -145,20 +149,41 @@ def broker_command(
     that runs it. `deploy` has log4j2.yaml. Raises BrokerFailed."""
     file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
     logging = f"-Dlog4j2.configurationFile={deploy / 'log4j2.yaml'}"
-    if not (Path(properties["log.dirs"]) / "meta.properties").exists():
+    _complete_storage(Path(properties["log.dirs"]), file, java_command(jars, logging))
+    return [*java_command(jars, "-Xmx256m", logging, *options), "kafka.Kafka", str(file)]
+
+
+def _complete_storage(storage: Path, config: Path, java: Sequence[str]) -> None:
+    """Writes those of the files of a formatted storage that are missing, or that a power cut has left blank.
+    Raises BrokerFailed.
+
+    Kafka's tool does not wait for the disk, so it formats a temporary folder, and the files are copied from
+    there. The tool never sees a folder with records.
+    """
+    missing = [name for name in (_BOOTSTRAP, _IDENTITY) if _is_blank(storage / name)]
+    if not missing:
+        return
+    if _IDENTITY in missing and any(segment.stat().st_size for segment in storage.glob("*/*.log")):
+        raise BrokerFailed(
+            f"{storage} has records, but its {_IDENTITY} is missing or empty. Put that file back from a copy "
+            "of this folder, or restore a backup: see docs/operations/backup-and-restore.md."
+        )
+    with tempfile.TemporaryDirectory(dir=config.parent) as folder:
+        formatted, its_config = Path(folder, "log"), Path(folder, config.name)
+        its_config.write_text(f"{config.read_text()}log.dirs={formatted}\n")  # the last line of a name counts
         cluster = urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
         # One word with `=`, because an id that begins with a dash would be read as an option.
-        format_storage = [
-            "kafka.tools.StorageTool",
-            "format",
-            f"--cluster-id={cluster}",
-            "--config",
-            str(file),
-        ]
-        done = subprocess.run([*java_command(jars, logging), *format_storage], capture_output=True, text=True)
+        tool = ["kafka.tools.StorageTool", "format", f"--cluster-id={cluster}", f"--config={its_config}"]
+        done = subprocess.run([*java, *tool], capture_output=True, text=True)
         if done.returncode != 0:
-            raise BrokerFailed(f"Kafka could not prepare {file.parent}: {done.stdout}{done.stderr}".strip())
-    return [*java_command(jars, "-Xmx256m", logging, *options), "kafka.Kafka", str(file)]
+            raise BrokerFailed(f"Kafka could not prepare {config.parent}: {done.stdout}{done.stderr}".strip())
+        for name in missing:
+            write_atomically(storage / name, (formatted / name).read_bytes())
+
+
+def _is_blank(file: Path) -> bool:
+    """Whether the file is missing or empty, or has only the zeros that some file systems leave in a crash."""
+    return not (file.exists() and any(file.read_bytes()))
 
 
 def broker_properties(folder: Path = DEPLOY) -> dict[str, str]:

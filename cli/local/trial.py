@@ -145,6 +145,7 @@ def _create_databases(programs: Path, data: Path, password: str) -> None:
         )
         # Without a network the server reads its statements from standard input, and ends.
         _run(programs / "postgres", "--single", "-D", new, "postgres", statements=statements)
+        _run(programs / "initdb", "--sync-only", "-D", new)  # so that a power cut keeps the lines added above
         new.rename(data)
 
 

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 from kafka import KafkaProducer
+from rich.console import Console
 
-from cli.local.local_kafka import BrokerFailed
+from cli.local.local_kafka import BrokerFailed, fetch_kafka, kafka_command
 from cli.local.ports import accepts, free_port
 from cli.local.run_state import read_run
 from shared.kafka.blocking_reader import read_topic
@@ -57,6 +58,45 @@ def test_records_survive_a_stop_and_a_kill_and_damaged_data_is_reported(
     meta.write_text(meta.read_text().replace("node.id=1", "node.id=7"))
     with pytest.raises(BrokerFailed, match=r"ended while it was starting[\s\S]*broker\.log"):
         start_kafka()
+
+
+def test_files_that_a_power_cut_left_blank_are_written_again_and_records_are_kept(
+    start_kafka: StartKafka, tmp_path: Path
+) -> None:
+    storage = tmp_path / "kafka" / "log"
+    bootstrap, identity = storage / "bootstrap.checkpoint", storage / "meta.properties"
+    storage.mkdir(parents=True)
+    bootstrap.write_bytes(bytes(411))
+    identity.touch()
+    broker = start_kafka()
+    settings = KafkaSettings(bootstrap=broker.bootstrap, prefix="")
+    port, cluster = int(broker.bootstrap.rpartition(":")[2]), identity.read_text()
+    ensure_topics(settings)
+    publish(settings, b"first")
+    broker.process.kill()
+    broker.process.wait()
+
+    bootstrap.write_bytes(b"")
+    broker = start_kafka(port=port)
+    assert [record.value for record in read_topic(settings, TERMS_EVENTS)] == [b"first"]
+    assert identity.read_text() == cluster
+    broker.stop()
+
+    identity.unlink()
+    with pytest.raises(BrokerFailed, match=r"has records, but its meta\.properties is missing"):
+        start_kafka()
+    assert not identity.exists()
+
+
+@pytest.mark.slow
+def test_a_new_storage_is_on_the_disk_before_kafka_starts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced, fsync = set(), os.fsync
+    monkeypatch.setattr(os, "fsync", lambda file: synced.add(os.fstat(file).st_ino) or fsync(file))
+    kafka_command(tmp_path, free_port(), fetch_kafka(Console()))
+    written = [tmp_path / "log", *(tmp_path / "log").iterdir()]
+    assert [path.stat().st_ino in synced for path in written] == [True] * 3
 
 
 @pytest.mark.slow
