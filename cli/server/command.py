@@ -13,7 +13,7 @@ import click
 from cli.server.system_files import CACHE, HOME, render_files, settings_template
 from garant.errors import OperatorError
 from shared.runtime.settings_file import SETTINGS_FILE, load_settings_file, update_settings_file
-from shared.security.private_files import create_atomically
+from shared.security.private_files import create_atomically, write_atomically
 from shared.settings import KafkaSettings
 
 _NAME = re.compile(r"(?:https://)?((?:[a-z0-9-]+\.)+[a-z][a-z0-9-]*(?::\d{1,5})?)/?")
@@ -63,8 +63,7 @@ def server(status: str, portal: str, console: str, user: str, root: Path) -> Non
     _write_settings(home, owner, addresses)
     for path, text in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.unlink(missing_ok=True)  # it may be a link to the program itself
-        path.write_text(text)
+        write_atomically(path, text.encode())  # systemd takes a unit that a power cut has emptied as masked
         path.chmod(0o755 if text.startswith("#!") else 0o644)
         click.echo(f"wrote {path}")
     click.echo(f"Enter your mailbox and where backups go in {home / SETTINGS_FILE}.")

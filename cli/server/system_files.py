@@ -23,6 +23,7 @@ _FILES = (
     "etc/systemd/system/garant-status-page.service",
     "etc/systemd/system/garant-backup.service",
     "etc/systemd/system/garant-backup.timer",
+    "etc/caddy/garant-sites.caddy",
     "etc/caddy/garant.caddy",
     "usr/local/bin/garant",
 )

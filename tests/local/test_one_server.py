@@ -29,6 +29,9 @@ from tests.local.units import AS_NOBODY, CHECKOUT, read_unit, started
 from tests.waiting import WITHIN_S, eventually
 
 GUIDE = (CHECKOUT / "docs/operations/one-server.md").read_text()
+COPY_WITHOUT_OPTIONS, COPY_WITH_OPTIONS, LOAD_COPY = "{ echo", "{ cat", "runuser"
+"""How the guide's commands for Caddy begin."""
+SHOP = "shop.localhost {\nrespond shop\n}"
 
 
 def guide_command(beginning):
@@ -64,24 +67,92 @@ def root(clean_environment):
         yield Path(folder)
 
 
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_finds_no_service_exposed(tmp_path, clean_environment):
+    write_files(tmp_path)
+    services = list(tmp_path.rglob("*.service"))
+    assert len(services) == 4
+    for service in services:
+        command = ["systemd-analyze", "security", "--offline=true", "--threshold=30", service]  # 3 of 10
+        done = subprocess.run(command, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert f"{service}:" not in done.stderr  # a line that systemd cannot read
+
+
+def on_loopback(port):
+    """Global options with which Caddy stays on this machine, and out of its trusted certificates."""
+    lines = (f"default_bind {HOST}", f"https_port {port}", "local_certs", "skip_install_trust")
+    return "\n".join(["{", *lines, "auto_https disable_redirects", ""])
+
+
+def as_caddy(root):
+    return {"cwd": root / "etc/caddy", "env": {"PATH": os.environ["PATH"], "HOME": f"{root}/var/lib/caddy"}}
+
+
+def run_guide(root, beginning, admin=""):
+    """The exit status of the guide's shell command that begins like this, run in Caddy's folder."""
+    command = re.search(rf"^    ({re.escape(beginning)}(?:.*&&\n)*.*)", GUIDE, re.M)[1]
+    command = command.replace("runuser -u caddy -- ", "").replace("localhost:2019", admin)
+    return subprocess.run(command, shell=True, **as_caddy(root)).returncode  # noqa: S602
+
+
 @contextmanager
 def caddy(root, port):
-    """Yields a client that trusts only the authority which Caddy creates for names below localhost."""
-    file, data = root / "etc/caddy/garant.caddy", root / "var/lib/caddy"
+    """Runs Caddy with a site of the vendor's own. Yields a client that trusts only Caddy's own authority, and
+    the address of Caddy's administration."""
+    data, admin = root / "var/lib/caddy", f"{HOST}:{free_port()}"
     data.mkdir()
-    on_loopback = f"{{\ndefault_bind {HOST}\nskip_install_trust\nauto_https disable_redirects\n"
-    file.write_text(file.read_text().replace("{\n", on_loopback, 1))
-    file.with_name("Caddyfile").write_text(re.search(r'echo "(.*)" > /etc/caddy/Caddyfile', GUIDE)[1])
-    environment = {"PATH": os.environ["PATH"], "HOME": str(data)}
-    process = subprocess.Popen(["caddy", "run"], cwd=file.parent, env=environment)
+    (root / "etc/caddy/Caddyfile").write_text(f"{on_loopback(port)}admin {admin}\n}}\n{SHOP}")
+    process = subprocess.Popen(["caddy", "run"], **as_caddy(root))
     try:
-        eventually(lambda: accepts(port) and len(list(data.rglob("*.localhost.crt"))) == 3)
+        eventually(lambda: accepts(port) and list(data.rglob("shop.localhost.crt")))
         trusted = ssl.create_default_context(cafile=next(data.rglob("root.crt")))
         with httpx2.Client(verify=trusted, follow_redirects=True, timeout=WITHIN_S, trust_env=False) as web:
             web.headers["Accept"] = "text/html"
-            yield web
+            yield web, admin
     finally:
         stop_process(process, WITHIN_S)
+
+
+def wait_for_certificates(root):
+    eventually(lambda: len(list((root / "var/lib/caddy").rglob("*.localhost.crt"))) == 4)
+
+
+@pytest.fixture
+def names_lead_here(monkeypatch):
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _name, *rest, **more: resolve(HOST, *rest, **more))
+
+
+@pytest.mark.needs("caddy")
+@pytest.mark.usefixtures("names_lead_here")
+def test_a_caddyfile_with_global_options_keeps_its_sites(root):
+    port, caddyfile = free_port(), root / "etc/caddy/Caddyfile"
+    write_files(root, f"localhost:{port}")
+    with caddy(root, port) as (web, admin):
+        before = caddyfile.read_text()
+        assert run_guide(root, COPY_WITHOUT_OPTIONS) == 0  # the wrong one of the guide's two commands
+        assert run_guide(root, LOAD_COPY, admin) != 0
+        assert (caddyfile.read_text(), web.get(f"https://shop.localhost:{port}").text) == (before, "shop")
+
+        assert run_guide(root, COPY_WITH_OPTIONS) == run_guide(root, LOAD_COPY, admin) == 0
+        wait_for_certificates(root)
+        assert caddyfile.read_text() == f"{before}\nimport garant-sites.caddy\n"
+        assert web.get(f"https://shop.localhost:{port}").text == "shop"
+
+
+@contextmanager
+def caddy_without_options(root, port):
+    """Follows the guide for a Caddyfile without global options, and yields the client of `caddy`."""
+    with caddy(root, port) as (web, admin):
+        ours = root / "etc/caddy/garant.caddy"
+        ours.write_text(ours.read_text().replace("{\n", on_loopback(port), 1))
+        ours.with_name("Caddyfile").write_text(SHOP)
+        assert run_guide(root, COPY_WITHOUT_OPTIONS) == run_guide(root, LOAD_COPY, admin) == 0
+        wait_for_certificates(root)
+        eventually(lambda: not accepts(int(admin.rpartition(":")[2])))
+        assert web.get(f"https://shop.localhost:{port}").text == "shop"
+        yield web
 
 
 @contextmanager
@@ -119,11 +190,11 @@ def check_that_the_portal_only_reads_kafka(root):
     assert "SECURITY_PROTOCOL" in garant_in(without_login)("platform", "check", "sla", status=1)
 
 
-@pytest.mark.needs("caddy", "root")
-def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka, monkeypatch):
+@pytest.mark.needs("caddy", "root", "systemd-analyze")
+@pytest.mark.usefixtures("names_lead_here")
+def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka):
     del kafka  # its jars are downloaded now
-    home, port, resolve = root / "var/lib/garant", free_port(), socket.getaddrinfo
-    monkeypatch.setattr(socket, "getaddrinfo", lambda _name, *rest, **more: resolve(HOST, *rest, **more))
+    home, port = root / "var/lib/garant", free_port()
     status, portal, console = (f"https://{name}.localhost:{port}" for name in ("status", "my", "console"))
     own = new_environment(home) | {
         f"GARANT_STATUS_{one}_PORT": str(free_port()) for one in ("ORIGIN", "HEALTH")
@@ -134,7 +205,7 @@ def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka, monkeypatch):
     write_files(root, f"localhost:{port}")
     garant = garant_in({}, str(root / "usr/local/bin/garant"))
 
-    with started(root, "garant-status-page.service") as page, caddy(root, port) as web:
+    with started(root, "garant-status-page.service") as page, caddy_without_options(root, port) as web:
         with garant_service(root) as up, started(root, "garant-portal.service") as customers:
             garant(*guide_command("platform check"))
             with started(root, "garant-backup.service") as backup:

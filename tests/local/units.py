@@ -1,19 +1,25 @@
 """Starts the units that `garant server` wrote, where there is no systemd. As a program, it runs its arguments
 as the user nobody."""
 
+import ctypes
+import errno
 import os
 import pwd
+import re
 import shlex
 import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from cli.local.child_process import stop_process
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 AS_NOBODY = ("unshare", "--mount", sys.executable, "-P", __file__)
+_ALLOW, _FAIL_WITH = 0x7FFF0000, 0x00050000
+"""Actions of a seccomp filter."""
 
 
 def read_unit(root, name):
@@ -30,20 +36,43 @@ def read_unit(root, name):
 
 @contextmanager
 def started(root, name, **more_environment):
-    """Runs the unit with its command, environment, credentials and kind of user. Yields its process."""
+    """Runs the unit with its command, environment, credentials, kind of user and filter of system calls.
+    Yields its process."""
     unit, own = read_unit(root, name), root / "run" / name
     own.mkdir(parents=True, exist_ok=True)
     shutil.chown(own, "nobody")
     for credential in unit.get("LoadCredential", ()):
         called, source = credential.split(":")
         shutil.chown(shutil.copy(source, own / called), "nobody")
-    command = [*(AS_NOBODY if unit.get("DynamicUser") == ["yes"] else ()), *unit["ExecStart"]]
+    is_public = unit.get("DynamicUser") == ["yes"]
+    command = [*(AS_NOBODY if is_public else ()), *unit["ExecStart"]]
+    allowed = _system_calls(*unit["SystemCallFilter"], *(["@mount"] if is_public else []))  # for AS_NOBODY
     environment = dict(one.split("=", 1) for one in unit["Environment"]) | more_environment
-    process = subprocess.Popen(command, env={"PATH": os.environ["PATH"], **environment}, cwd="/")
+    environment["PATH"] = os.environ["PATH"]
+    process = subprocess.Popen(command, env=environment, cwd="/", preexec_fn=partial(_allow_only, allowed))
     try:
         yield process
     finally:
         stop_process(process, 60)
+
+
+def _system_calls(*names):
+    """The calls in these groups of systemd, whose members may be groups again."""
+    calls = {name for name in names if name[0] != "@"}
+    if groups := set(names) - calls:
+        listed = subprocess.check_output(["systemd-analyze", "syscall-filter", *groups], text=True)
+        calls |= _system_calls(*re.findall(r"^ +(@?[\w-]+)$", listed, re.M))
+    return calls
+
+
+def _allow_only(calls):
+    """Makes every other system call of this process and its children fail, as systemd does."""
+    seccomp = ctypes.CDLL("libseccomp.so.2")
+    seccomp.seccomp_init.restype = ctypes.c_void_p
+    rules = ctypes.c_void_p(seccomp.seccomp_init(_FAIL_WITH | errno.EPERM))
+    for call in calls:  # those of other architectures are refused, which does no harm
+        seccomp.seccomp_rule_add(rules, _ALLOW, seccomp.seccomp_syscall_resolve_name(call.encode()), 0)
+    assert seccomp.seccomp_load(rules) == 0
 
 
 def _open_paths_to(folders):
