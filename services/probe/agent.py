@@ -31,7 +31,7 @@ from services.probe.metrics import Metrics
 from services.probe.prometheus.reader import PrometheusReader
 from services.probe.results.check_notices import CheckNotices
 from services.probe.results.references import FailureReview, judge_round
-from services.probe.schedule import Schedule, SlotClock, max_delay_ms
+from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock, max_delay_ms
 
 log = structlog.get_logger()
 
@@ -201,7 +201,11 @@ class Agent:
     async def _run_next_slot(self) -> None:
         """Starts the checks of the next slot when it comes. Returns after a second without any."""
         self.last_round_at = time.monotonic()
-        self._metrics.wall_drift.set(self._clock.reanchor() / 1_000)
+        drift_ms = self._clock.reanchor()
+        self._metrics.wall_drift.set(drift_ms / 1_000)
+        if drift_ms < -MAX_SETBACK_MS:
+            log.warning("clock.set_back", seconds=round(-drift_ms / 1_000))
+            self._schedule = Schedule(set(self._probes), self._clock.now_ms())
         slot = self._schedule.next_slot_ms
         wait_s = _MAX_SLEEP_S if slot is None else self._clock.until(slot)
         if slot is None or wait_s > _MAX_SLEEP_S:

@@ -1,8 +1,8 @@
-"""When checks start: in slots that never repeat and never go back, whatever happens to the wall clock.
+"""When checks start: in slots that neither repeat nor go back when the wall clock is set back by minutes.
 
 A slot is a multiple of the interval in ms since the epoch, so every location has the same ones. Time comes
 from the monotonic clock, which follows the wall clock: at once if that is ahead, and slowly if it was set
-back.
+back. Only a wall clock that was set back by more than `MAX_SETBACK_MS` takes the slots back with it.
 """
 
 from __future__ import annotations
@@ -12,13 +12,15 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+MAX_SETBACK_MS = 600_000
+"""The SLA service ignores slots that are further ahead of the broker's clock than this."""
 _TOLERANCE_MS = 5.0
 _SLOW_PACE = 0.9
 """The pace while the wall clock is behind: slots continue, a tenth slower."""
 
 
 class SlotClock:
-    """Milliseconds since the epoch that never go back. `wall` and `monotonic` give seconds."""
+    """Milliseconds since the epoch, by which slots are chosen. `wall` and `monotonic` give seconds."""
 
     def __init__(
         self, wall: Callable[[], float] = time.time, monotonic: Callable[[], float] = time.monotonic
@@ -41,12 +43,13 @@ class SlotClock:
         """Follows the wall clock, and returns by how many ms it was ahead (negative: behind).
 
         If it is ahead, the slots in between are skipped. If it is behind, this clock slows down until the two
-        agree.
+        agree. If it is behind by more than `MAX_SETBACK_MS`, this clock goes back to it, and the caller needs
+        a new `Schedule`.
         """
         mono, wall_ms, now_ms = self._monotonic(), self._wall() * 1_000, self.now_ms()
         drift = wall_ms - now_ms
-        self._anchor, self._anchor_ms = mono, max(wall_ms, now_ms)
-        self._pace = _SLOW_PACE if drift < -_TOLERANCE_MS else 1.0
+        self._anchor, self._anchor_ms = mono, now_ms if -MAX_SETBACK_MS <= drift < 0 else wall_ms
+        self._pace = _SLOW_PACE if -MAX_SETBACK_MS <= drift < -_TOLERANCE_MS else 1.0
         return drift
 
 

@@ -245,6 +245,7 @@ async def _run(
         **_public_parts(settings, config.url, folder, feed, forms),
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
+        "clock": views.watch_clock(writer.request_write, clock),
         "figures": follow_journal(replica, kafka, clock),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),

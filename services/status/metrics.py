@@ -50,6 +50,7 @@ WRITING_FAILURES = _counter(
 )
 WRITTEN_AT = _gauge("written_timestamp_seconds", "As of when the pages are true.")
 SILENT = _gauge("silent", "1 while the page says that no report has arrived for too long.")
+MEASURED_AHEAD = _gauge("measured_ahead_seconds", "Time until results count again after the clock went back.")
 
 TARGETS_KNOWN = _gauge("targets_known", "1 while this instance knows the present state of the targets.")
 TARGET_SINCE = _gauge(

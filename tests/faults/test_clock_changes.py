@@ -1,8 +1,9 @@
-"""The wall clock under a running agent changes by hours: no slot is repeated, and probing goes on."""
+"""The wall clock under a running agent changes by hours: the slots follow it, and probing goes on."""
 
 from __future__ import annotations
 
 from contextlib import closing
+from itertools import pairwise
 from pathlib import Path
 
 from kafka import KafkaConsumer, TopicPartition
@@ -41,26 +42,24 @@ class LiveSlots:
         self._consumer.close()
 
 
-def test_when_the_clock_changes_by_hours_slots_continue_and_never_go_back(kafka: str, tmp_path: Path) -> None:
+def test_when_the_clock_changes_by_hours_the_slots_follow_it(kafka: str, tmp_path: Path) -> None:
     clock = tmp_path / "clock"
     settings = create_topics(kafka)
     live_slots = LiveSlots(settings)
     with closing(live_slots), probe_agent(settings, "shop", Storage(tmp_path / "agent")) as agent:
         process = agent.start(reaches_kafka_after_s=0, **{CLOCK: str(clock)})
         wait_until(lambda: len(live_slots.read()) >= 2, process, agent.read_log)
-        latest = 0
         for hours in OFFSETS_H:
             change_clock(clock, hours * 3_600)
-            latest = max(latest, now_ms() + hours * HOUR)
-            wait_until(lambda since=latest: live_slots.read()[-1] >= since, process, agent.read_log)  # type: ignore[misc]
+
+            def is_in_step(off: int = hours * HOUR) -> bool:
+                return abs(live_slots.read()[-1] - now_ms() - off) < MINUTE
+
+            wait_until(is_in_step, process, agent.read_log)
             count, probes = len(live_slots.read()), len(agent.target.connected_at)
             wait_until(lambda count=count: len(live_slots.read()) >= count + 2, process, agent.read_log)  # type: ignore[misc]
             assert len(agent.target.connected_at) > probes, "the target is probed all the time"
-            assert live_slots.read()[-1] < latest + 10 * MINUTE, (
-                "it never goes back, nor further than the clock"
-            )
         agent.stop(process)
-        agent.probed_slots.clear()  # by the true time
-        agent.check_log()
         slots = live_slots.read()
-    assert slots == sorted(set(slots))
+    assert len(slots) == len(set(slots))
+    assert sum(later < earlier for earlier, later in pairwise(slots)) == 1

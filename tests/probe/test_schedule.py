@@ -1,11 +1,12 @@
-"""Slots are aligned and never repeated, whatever the wall clock does."""
+"""Slots are aligned and never repeated, unless the wall clock is set back by more than minutes."""
 
 from __future__ import annotations
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from services.probe.schedule import Schedule, SlotClock, max_delay_ms
+from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock, max_delay_ms
+from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 
 
 class Clocks:
@@ -72,6 +73,19 @@ def test_a_wall_clock_stepped_back_repeats_no_slot_and_is_waited_for() -> None:
     assert abs(clock.now_ms() - clocks.wall * 1_000) < 200
 
 
+def test_a_wall_clock_set_back_so_far_that_results_would_be_ignored_is_followed_at_once() -> None:
+    assert MAX_SETBACK_MS == MAX_CLOCK_AHEAD
+    clocks = Clocks()
+    clock = clocks.clock()
+    clocks.pass_s(0, wall=-599)
+    clock.reanchor()
+    assert clock.now_ms() == (clocks.wall + 599) * 1_000
+    clocks.pass_s(0, wall=-2)
+    assert clock.reanchor() == -601_000
+    clocks.pass_s(5)
+    assert clock.now_ms() == clocks.wall * 1_000
+
+
 def test_a_wall_clock_ahead_is_followed_at_once() -> None:
     clocks = Clocks()
     clock = clocks.clock()
@@ -94,7 +108,7 @@ steps = st.lists(st.tuples(st.floats(0, 30), st.floats(-100, 100)), max_size=60)
 
 
 @given(steps=steps, intervals=st.sets(st.sampled_from([1_000, 2_000, 7_000, 60_000]), min_size=1))
-def test_no_clock_makes_a_slot_come_twice_or_out_of_order(
+def test_no_small_step_makes_a_slot_come_twice_or_out_of_order(
     steps: list[tuple[float, float]], intervals: set[int]
 ) -> None:
     clocks = Clocks()
@@ -103,7 +117,8 @@ def test_no_clock_makes_a_slot_come_twice_or_out_of_order(
     seen: dict[int, list[int]] = {interval: [] for interval in intervals}
     for passed, stepped in steps:
         clocks.pass_s(passed, wall=passed + stepped)
-        clock.reanchor()
+        if clock.reanchor() < -MAX_SETBACK_MS:
+            break
         for due in schedule.due(clock.now_ms()):
             seen[due.interval_ms].append(due.slot_ms)
     for interval, slots in seen.items():

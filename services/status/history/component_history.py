@@ -7,7 +7,7 @@ as they are.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from itertools import groupby
 
@@ -64,6 +64,8 @@ class PageTime(Struct, frozen=True):
     shown_from: int
     counted_until: int
     silent_after_ms: int
+    ahead_since: Mapping[str, int] = {}
+    """See `PageProjection`. The condition of a component with one of these targets is unknown."""
 
 
 def page_time(at: int, zone: str, silent_after_ms: int, consumed_until: int | None = None) -> PageTime:
@@ -146,7 +148,9 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
     }
     history.changes = changes
     condition, since = Condition.SILENT, last_report if last_report > -NEVER else None
-    if spans and not silent:
+    if noticed := [now.ahead_since[one] for one in history.config.targets if one in now.ahead_since]:
+        since = last_report = min(noticed)
+    elif spans and not silent:
         since, _, condition = spans[-1]
     component = Component(
         history.config.id,

@@ -7,7 +7,7 @@ order events were recorded, the journal decides.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import date
 from types import MappingProxyType
 
@@ -112,6 +112,8 @@ class UnusableRecord(ValueError):
 class PageProjection:
     """`state` was saved by an earlier projection. While Kafka is away, `consumed_until` says up to when all
     events were read (ms). `knows_subscriptions` is False while those in the state may be incomplete.
+    `ahead_since` has the targets whose state is unknown because they were measured ahead of the clock, with
+    when that was noticed (ms).
 
     `config` is the page as the file has it, with the components that staff have added."""
 
@@ -121,6 +123,7 @@ class PageProjection:
         self.config = self._file_config = config
         self.consumed_until: int | None = None
         self.knows_subscriptions = True
+        self.ahead_since: Mapping[str, int] = {}
         self._silent_after_ms = silent_after_ms
         self._now = page_time(now_ms, "UTC", silent_after_ms)
         self.restart(state)
@@ -296,6 +299,14 @@ class PageProjection:
             self.state.declared[event.target] = event
             self.watch.note(event.target)
 
+    def note_ahead(self, targets: Collection[str], now_ms: int) -> bool:
+        """Notes which targets are measured ahead of the clock. Returns whether the page may be different."""
+        changed = self.ahead_since.keys() ^ targets
+        self.ahead_since = {name: self.ahead_since.get(name, now_ms) for name in targets}
+        for name in changed:
+            self._mark_target(name, now_ms)
+        return bool(changed)
+
     def _apply_observation(self, names: Iterable[str], through: int) -> bool:
         """Notes that targets were observed up to `through` (ms).
 
@@ -355,7 +366,8 @@ class PageProjection:
         """Brings the components up to date for a page at `now_ms`, one in each step: a long history takes
         some ms, and whoever calls this may do something else in between."""
         first_month = self._now.first_month
-        self._now = page_time(now_ms, self.state.terms.zone, self._silent_after_ms, self._consumed_until())
+        now = page_time(now_ms, self.state.terms.zone, self._silent_after_ms, self._consumed_until())
+        self._now = replace(now, ahead_since=self.ahead_since)
         if first_month != self._now.first_month:
             for target in self.state.targets.values():
                 forget_before(target, self._needed_from)

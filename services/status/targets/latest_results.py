@@ -17,6 +17,7 @@ from garant.errors import OperatorError
 from garant.events import ProbeOutcome, ProbeResults, TargetDeclared
 from garant.events.codec import Undecodable, decode_probe_event
 from garant.time import MINUTE
+from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from shared.clock import Clock
 from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.permissions import explain_error
@@ -51,7 +52,8 @@ Results = Mapping[tuple[str, str], LatestResult]
 
 class LatestResults:
     """`locations` has when each was heard of last (ms), `read_from` since when results were read without a
-    gap (ms). `on_declared` gets the declarations of agents."""
+    gap (ms). `last_slots` has the highest slot of each target that counts for the SLA service (ms).
+    `on_declared` gets the declarations of agents."""
 
     def __init__(
         self, kafka: KafkaSettings, clock: Clock, on_declared: Callable[[TargetDeclared], None]
@@ -60,6 +62,7 @@ class LatestResults:
         self._results: dict[str, dict[tuple[str, str], LatestResult]] = {}
         self._removed: dict[str, int] = {}
         self.locations: dict[str, int] = {}
+        self.last_slots: dict[str, int] = {}
         self.read_from = 0
 
     def of(self, target: str) -> Results:
@@ -70,6 +73,7 @@ class LatestResults:
         """Forgets a target that was removed, and what agents still report of it in this minute."""
         for name in (target, TRIAL_PREFIX + target):
             self._results.pop(name, None)
+            self.last_slots.pop(name, None)
         self._removed[target] = self._clock() + MINUTE
 
     async def run(self) -> None:
@@ -109,18 +113,32 @@ class LatestResults:
             self._on_declared(event)
             return
         location, slot = event.location, int(event.slot)
-        self.locations[location] = max(slot, self.locations.get(location, 0))
+        counts = slot <= record.timestamp + MAX_CLOCK_AHEAD
+        # An agent that was cut off reports the past, so the later slot stays, unless a wrong clock gave it.
+        plausible_until = self._clock() + MAX_CLOCK_AHEAD
+        if not slot < self.locations.get(location, 0) <= plausible_until:
+            self.locations[location] = slot
         for one in event.results if isinstance(event, ProbeResults) else (event,):
             if one.target not in self._results and one.target.startswith(TRIAL_PREFIX):
                 self._forget_trials(slot)
             if slot <= self._removed.get(one.target, 0):
                 continue
+            if counts and slot > self.last_slots.get(one.target, 0):
+                self.last_slots[one.target] = slot
             found = self._results.setdefault(one.target, {})
             before = found.get((location, one.check))
-            if before is None or before.slot <= slot:  # an agent that was cut off reports the past
+            if before is None or not slot < before.slot <= plausible_until:
                 found[location, one.check] = LatestResult(slot, one.outcome, one.rtt_us, one.error)
 
     def _forget_trials(self, now: int) -> None:
         for name in [name for name in self._results if name.startswith(TRIAL_PREFIX)]:
             if max(one.slot for one in self._results[name].values()) < now - _TRIAL_KEPT_MS:
                 del self._results[name]
+                self.last_slots.pop(name, None)
+
+
+def find_ahead(last_slots: Mapping[str, int], known: Mapping[str, int], now: int) -> dict[str, int]:
+    """The targets whose last slot is in the future, with that slot (ms). Agents may be a few minutes ahead,
+    but a target in `known`, the previous answer, stays until the clock has reached its slot there."""
+    waiting = {target: slot for target, slot in known.items() if slot > now}
+    return waiting | {target: slot for target, slot in last_slots.items() if slot > now + MAX_CLOCK_AHEAD}

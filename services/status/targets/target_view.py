@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import asyncio
+from collections.abc import Callable, Iterable
 from typing import Literal
 
 from msgspec import Struct
@@ -10,6 +11,7 @@ from msgspec import Struct
 from garant.client.status.targets import Condition
 from garant.events import Check, TargetConfigured, TargetDeclared
 from garant.time import DAY, MINUTE, SECOND
+from services.status import metrics
 from services.status.history.component_history import (
     ComponentHistory,
     PageTime,
@@ -21,7 +23,8 @@ from services.status.history.projection import ConfiguredTarget, PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Component, Month
-from services.status.targets.latest_results import LatestResults, Results
+from services.status.targets.latest_results import LatestResults, Results, find_ahead
+from shared.clock import Clock
 from shared.targets.checks import TRIAL_PREFIX
 
 Source = Literal["console", "file"]
@@ -76,6 +79,8 @@ class TargetViews:
         elif is_probed:
             source = "file"
         condition, since, as_of = _state_of(history, now_ms - self._silent_after_ms)
+        if (noticed_at := self._projection.ahead_since.get(target)) is not None:
+            condition, since, as_of = Condition.SILENT, noticed_at, noticed_at
         settings = configured.event if configured and source == "console" else declared
         return TargetView(target, source, settings, configured, condition, since, as_of, results)
 
@@ -105,18 +110,34 @@ class TargetViews:
         """The targets but those that were reported up lately. It is quick with thousands of them."""
         histories = self._projection.state.targets
         doubtful = self._projection.watch.list_doubtful(now_ms - self._silent_after_ms)
+        doubtful.update(self._projection.ahead_since)
         return sorted(name for name in doubtful if name in histories and histories[name].timeline.states)
 
     def perhaps_unmeasured(self, now_ms: int) -> set[str]:
         """The targets but those of `surely_measured`. It is quick however many are up."""
         silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
         doubtful = self._projection.watch.list_doubtful(silent_before)
-        return {name for name in doubtful if not _is_measured(histories.get(name), silent_before)}
+        unmeasured = {name for name in doubtful if not _is_measured(histories.get(name), silent_before)}
+        return unmeasured.union(self._projection.ahead_since)
 
     def surely_measured(self, now_ms: int) -> list[str]:
         """The targets that were reported up or down lately. It is quick with thousands of them."""
         silent_before, histories = now_ms - self._silent_after_ms, self._projection.state.targets
-        return [name for name, one in histories.items() if _is_measured(one, silent_before)]
+        measured = (name for name, one in histories.items() if _is_measured(one, silent_before))
+        return [name for name in measured if name not in self._projection.ahead_since]
+
+    async def watch_clock(self, on_change: Callable[[], None], clock: Clock) -> None:
+        """Keeps `PageProjection.ahead_since` and its gauge up to date, until it is cancelled. After the clock
+        was set back, the SLA service silently ignores results until it has passed the last decided slot."""
+        ahead: dict[str, int] = {}
+        while True:
+            now = clock()
+            ahead = find_ahead(self._results.last_slots, ahead, now)
+            if self._projection.note_ahead(ahead, now):
+                on_change()
+            probed = (slot for name, slot in ahead.items() if (view := self.find(name, now)) and view.source)
+            metrics.MEASURED_AHEAD.set((max(probed, default=now) - now) / SECOND)
+            await asyncio.sleep(2)
 
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
         """Whether agents still probe a target, as far as is known: they never say that they have stopped. Of
