@@ -176,9 +176,10 @@ def list_drafts(as_json: bool) -> None:
 @click.argument("last_number", default="")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 def resume_invoicing(last_number: str, yes: bool) -> None:
-    """Resume invoicing after a restore.
+    """Resume invoicing after a restore, or confirm that the clock is right.
 
-    LAST_NUMBER is the highest on an invoice or credit note that went out. Leave it out if none ever did.
+    LAST_NUMBER, after a restore, is the highest on an invoice or credit note that went out. Leave it out if
+    none ever did.
     """
     if hold := BILLING.call(GET_HOLD):
         click.echo(f"Last number that billing knows: {hold.last_number or 'none'}. Still to be issued:")

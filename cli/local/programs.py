@@ -105,7 +105,7 @@ def garant_programs(
             billing["GARANT_BILLING_EMAIL_INVOICES"] = "false"
     elif demo.history and settings.probes is None and own_mail:
         # A real relay would bring real customers invoices with the made-up seller's bank account.
-        billing |= _SELLER
+        billing |= _SELLER | {"GARANT_BILLING_CLOCK_JUMP_HOURS": "0"}  # it is often stopped for days
         if "bootstrap" not in KafkaSettings().model_fields_set:
             billing |= _LOW_LIMIT
     pages = {settings.status_port: "GARANT_STATUS_PORT"}

@@ -38,6 +38,7 @@ from services.billing.restore.database import restore_at_start
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.runtime.change_cache import ChangeCache
+from services.billing.runtime.clock_jumps import check_clock
 from services.billing.runtime.rounds import run_round
 from services.billing.runtime.work_poller import WorkPoller
 from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
@@ -223,7 +224,8 @@ async def _issue_invoices(
         settings = rules.settings()
         await asyncio.to_thread(rules.refresh)
         await asyncio.to_thread(renew_summaries, engine, rules(), clock)
-        issue, may_issue = may_issue and settings.issue_invoices, True
+        is_trusted = await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours)
+        issue, may_issue = may_issue and is_trusted and settings.issue_invoices, True
         await run_round(partial(issue_and_update_gauges, engine, rules(), clock, issue, cache=cache), beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
@@ -244,6 +246,8 @@ async def _transfer_credits(
     async def work() -> None:
         settings = rules.settings()
         await asyncio.to_thread(rules.refresh)
+        if not await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours):
+            return
         if rules.credits_only:
             await run_round(partial(plan_transfers, engine, clock, cache), beat)
         if connector is not None:

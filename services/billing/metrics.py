@@ -69,6 +69,10 @@ INVOICES_BLOCKED = _gauge(
     "garant_billing_invoices_blocked",
     "Invoices that cannot be issued because something is missing, such as a customer's address.",
 )
+CLOCK_JUMP = _gauge(
+    "garant_billing_clock_jump_seconds",
+    "While billing waits for a person to confirm the clock, how far that is beyond the last trusted time.",
+)
 INVOICES_UNDELIVERED = _gauge(
     "garant_billing_invoices_undelivered",
     "Invoices and credit notes whose email bounced or was refused, and that nobody has dealt with.",

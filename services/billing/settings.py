@@ -48,6 +48,9 @@ class BillingSettings(ServiceSettings):
     issue_every_s: float = Field(default=30.0, gt=0)
     issue_invoices: bool = True
     """Whether invoices and credit notes are issued without being asked for."""
+    clock_jump_hours: int = Field(default=24, ge=0)
+    """After the clock has jumped so far ahead, or billing was stopped for so long, nothing goes out unasked
+    until a person confirms the time. With 0 any time is trusted."""
     credit_limit_per_account_day: str = "10000.00"
     """What an account may be granted on a day without approval; "none" is no limit, and "0" holds every
     credit. Currencies may have their own: see `parse_limits`."""
@@ -83,6 +86,7 @@ class BillingSettings(ServiceSettings):
             requires_seller=self.require_seller,
             is_issuer_fixed="invoiced_by" in self.model_fields_set,
             quiet_minutes=self.quiet_minutes,
+            clock_jump_hours=self.clock_jump_hours,
         )
 
     @property

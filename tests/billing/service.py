@@ -14,6 +14,7 @@ from cli.local.ports import free_port
 from garant.client import send_request
 from services.billing.app import serve
 from services.billing.settings import BillingSettings
+from shared.clock import Clock, wall_clock
 from shared.settings import KafkaSettings
 from tests.waiting import WITHIN_S
 
@@ -32,7 +33,7 @@ class Service:
         url = f"http://127.0.0.1:{self.port}{path}"
         response = await asyncio.to_thread(send_request, method, url, body, headers)
         assert response.status < 400, response.text
-        return response.json()
+        return response.json() if response.body else None
 
     async def is_ready(self) -> bool:
         try:
@@ -52,10 +53,12 @@ def make_settings(url: str, **settings: Any) -> BillingSettings:
 
 
 @contextlib.asynccontextmanager
-async def run_service(kafka: KafkaSettings, url: str, home: Path, **settings: Any) -> AsyncIterator[Service]:
+async def run_service(
+    kafka: KafkaSettings, url: str, home: Path, clock: Clock = wall_clock, **settings: Any
+) -> AsyncIterator[Service]:
     """Runs the service in this process until the block ends."""
     chosen = make_settings(url, **settings)
-    task = asyncio.create_task(serve(chosen, kafka, home))
+    task = asyncio.create_task(serve(chosen, kafka, home, clock))
     try:
         yield Service(chosen.port)
     finally:

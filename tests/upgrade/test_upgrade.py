@@ -42,6 +42,7 @@ pytestmark = [
 
 _SETTINGS = {
     "GARANT_DEMO_HISTORY": "on",  # for the seller of the story's invoices
+    "GARANT_BILLING_CLOCK_JUMP_HOURS": "0",  # the release has left its database days or years ago
     "GARANT_BILLING_ISSUE_INVOICES": "false",  # so that the test sees first what the release has left
 }
 _ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY_S": "0.5"}

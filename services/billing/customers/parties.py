@@ -94,6 +94,8 @@ class InvoicingRules(Struct, frozen=True):
     """See `credits/quiet_period.py`."""
     credits_unchanged_since: int | None = None
     """If it is set, an invoice leaves the credits that have changed after this instant (ms) to the next."""
+    clock_jump_hours: int = 24
+    """See `runtime/clock_jumps.py`."""
 
 
 def read_seller(path: Path) -> Seller:

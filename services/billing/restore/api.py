@@ -67,7 +67,8 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.post("/invoice-hold/release", status_code=204, response_class=Response)
     def resume(body: ResumeInvoicing) -> None:
-        """Resumes invoicing. First enter those of `GET /drafts` that customers have already."""
+        """Resumes invoicing after a restore, or confirms the clock after it has jumped. After a restore,
+        first enter those of `GET /drafts` that customers have already."""
         with write_transaction(engine) as connection:
             resume_invoicing(connection, body.last_number, rules, clock())
 

@@ -12,6 +12,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.store import lock_invoices
 from services.billing.restore.invoices import DUMPED_AT, NUMBER, confirm_restore, is_restore_unconfirmed
+from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE, counters, subscriptions, unconfirmed_restores
 from shared.calendar import local_date
@@ -64,10 +65,13 @@ def check_plausible(connection: Connection, text: str, rules: InvoicingRules, no
 
 
 def resume_invoicing(connection: Connection, last_number: str, rules: InvoicingRules, now: Instant) -> None:
-    """Continues after `last_number`, which is empty if nothing was ever issued. Raises InvalidRequest, and
-    Conflict where invoicing does not wait."""
+    """Confirms the clock and, after a restore, continues after `last_number`, which is empty if nothing was
+    ever issued. Raises InvalidRequest, and Conflict where invoicing does not wait."""
     lock_invoices(connection)
     if not is_restore_unconfirmed(connection):
+        if read_clock_jump(connection, now, rules.clock_jump_hours):
+            accept_clock(connection)
+            return
         raise Conflict("invoicing is not paused; `garant activity` shows whether somebody has resumed it")
     number = last_number and check_plausible(connection, last_number, rules, now)
     if _order(number) < _order(known := read_last_number(connection)):

@@ -22,6 +22,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.schedule import list_pending_invoices, next_term
 from services.billing.invoices.waiting_terms import list_waiting_terms
+from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.subscriptions.state import fold_events
 from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
@@ -159,6 +160,7 @@ def is_restore_unconfirmed(connection: Connection) -> bool:
 
 def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
     """Lets documents be issued again, after `last_invoice` if customers have any that the database lacks."""
+    accept_clock(connection)  # the age of a dump is no jump of the clock
     if last_invoice is not None:
         skip_invoice_numbers(connection, last_invoice)
         connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))

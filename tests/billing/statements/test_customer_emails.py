@@ -17,6 +17,7 @@ from services.billing import metrics
 from services.billing.app import serve
 from services.billing.credits.email_queue import queue_credits
 from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
+from services.billing.runtime.clock_jumps import check_clock
 from services.billing.statements.emails import jobs as sender
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import email_switches
@@ -28,7 +29,8 @@ from shared.database import write_transaction
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.released_database import upgraded_billing
-from tests.billing.service import make_settings, wait_for
+from tests.billing.runtime.test_clock_jumps import let_rounds_pass
+from tests.billing.service import make_settings, run_service, wait_for
 from tests.billing.statement_services import PORTAL, statement_services
 from tests.sla.story import corrected, started
 from tests.sla.support_story import opened
@@ -151,6 +153,20 @@ async def test_the_service_sends_them_and_gives_the_portal_the_same(
         with suppress(asyncio.CancelledError):
             await service
     assert text_of(answer.body) == attached(message_from_bytes(email.data, policy=policy.default))
+
+
+@pytest.mark.slow
+async def test_no_statement_goes_out_after_the_clock_has_jumped(post, billing, topics, tmp_path):
+    post.switch(statements=True)
+    assert check_clock(billing.engine, billing.clock, 24)
+    post.close_november()
+    others = {"support_token": TOKEN, "status_token": "any", "issue_every_s": 0.05, **post.services.urls}
+    async with run_service(topics, str(billing.engine.url), tmp_path, billing.clock, **others) as service:
+        await wait_for(service.is_ready)
+        await let_rounds_pass()
+        assert not post.stored()
+        await service.request("POST", "/invoice-hold/release", {"last_number": ""})
+        await wait_for(lambda: asyncio.to_thread(post.stored))
 
 
 async def test_no_statement_goes_out_for_history(post, billing):

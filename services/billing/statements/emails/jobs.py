@@ -16,6 +16,7 @@ from services.billing import metrics
 from services.billing.customers.email_switches import read_switches
 from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.startup_gate import StartupGate
+from services.billing.runtime.clock_jumps import check_clock
 from services.billing.settings import BillingSettings
 from services.billing.statements.emails.credits import send_next_credits
 from services.billing.statements.emails.handover import OutboxBusy
@@ -52,10 +53,14 @@ async def send_customer_emails(
     async def rest() -> None:
         await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
 
+    async def work() -> bool:
+        is_trusted = await asyncio.to_thread(check_clock, engine, clock, current().clock_jump_hours)
+        return is_trusted and await send_due_emails(engine, current().rules, sources, clock, beat)
+
     await gate.wait(beat)
     if current().quiet_minutes:  # the consumer first books the changes that came while billing was stopped
         await rest()
-    await run_queue(lambda: send_due_emails(engine, current().rules, sources, clock, beat), beat, rest)
+    await run_queue(work, beat, rest)
 
 
 async def send_due_emails(
