@@ -6,7 +6,7 @@
 # `ports` are those of the component `to`; what is outside has its ports in the values (networkPolicy).
 # `pings`: echo requests too, which a policy can only allow by naming no port.
 # `when`: trial, or what the values must name for the connection to exist (mail, httpRoute, monitoring, otlp,
-# archive, console, portal).
+# archive, console, portal). console.signIn is a console with an identity provider or with sign-in by email.
 connections:
   # Names.
   - {from: any, to: dns}
@@ -29,6 +29,13 @@ connections:
   # The status page's notifications, and emails with invoices.
   - {from: status, to: support, ports: [28084]}
   - {from: billing, to: support, ports: [28084]}
+  # The status service asks the others for the conditions that need a person.
+  - {from: status, to: sla, ports: [28082]}
+  - {from: status, to: billing, ports: [28083]}
+  - {from: status, to: probe, ports: [28091]}
+  - {from: status, to: status-public, ports: [28090]}
+  - {from: status, to: console, ports: [28085], when: console.signIn}
+  - {from: status, to: portal, ports: [28086], when: portal}
   # The public pods copy the pages, and pass subscriptions on.
   - {from: status-public, to: status, ports: [28089]}
   # The figures of monthly statements.
@@ -51,6 +58,7 @@ connections:
   - {from: support, to: mail, when: mail}
   # Other connections to the outside.
   - {from: archive, to: bucket, when: archive}
+  # The heartbeat goes this way, too: to port 443 of a public address.
   - {from: status, to: webhooks}
   - {from: probe, to: targets}
   - {from: gateway, to: status-public, ports: [28087], when: httpRoute}

@@ -121,7 +121,7 @@ secrets:
   billing: ""
   # -- Secret of support: `kafka-password`, `database-url`, `token`, `imap-password`, `smtp-password`; with OAuth `oauth-client-secret`, `oauth-refresh-token` or `oauth-service-account-key`.
   support: ""
-  # -- Secret of the status service: `kafka-password`, `database-url`, `token`.
+  # -- Secret of the status service: `kafka-password`, `database-url`, `token`; for a heartbeat also `heartbeat-url`.
   status: ""
   # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), and with an identity provider `oidc-client-secret`.
   console: ""
@@ -224,6 +224,9 @@ status:
   config: {}
   # -- A Secret whose `key.pem` is the Ed25519 key that signs evidence. Empty: the service keeps a key in its database.
   signingKeySecret: ""
+  # -- Which conditions that need a person Garant sends by email and chat: `all`, `without-rule` (those that no Prometheus
+  # rule reports) or `none`. Empty is `without-rule` with monitoring.rules.enabled, and otherwise `all`.
+  conditionAlerts: ""
   settings: {}
   extraEnv: []
   extraIngress: []

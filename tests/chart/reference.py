@@ -39,6 +39,7 @@ chart; after a change run `.venv/bin/python -m tests.chart.reference`.
 _CONNECTIONS = """\
 The network policies allow exactly these connections. They are in `deploy/chart/connections.yaml`. `when`
 names what must be enabled. A trial has a Kafka, a database and a mail server of its own.
+The status service's heartbeat takes the connection to `webhooks`, which is port 443 of public addresses.
 Only status pods of 0.1.0 have the port `pages`: they serve visitors until an upgrade has replaced them."""
 _KEY = re.compile(r"^( *)([A-Za-z]+):")
 

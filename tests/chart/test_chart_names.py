@@ -77,7 +77,7 @@ def test_services_budgets_and_spread_find_the_pods_of_their_component(values: st
     objects = render(values)
     made = [pod["metadata"]["labels"] for _, pod in pods(objects)]
     for one in of_kind(objects, "Service", "PodDisruptionBudget"):
-        if (one["kind"], component(one)) == ("Service", "status-public"):
+        if (one["kind"], one["metadata"]["name"]) == ("Service", "garant-status-public"):
             continue  # its port's name chooses the pods: test_chart_status_public.py
         selector = one["spec"]["selector"]
         found = [labels for labels in made if matches(selector.get("matchLabels", selector), labels)]

@@ -24,6 +24,7 @@ ALL_ON = {
     "otlp.console",
     "console",
     "console.oidc",
+    "console.signIn",
     "portal",
     "portal.console",
     "httpRoute.portal",
@@ -191,8 +192,8 @@ def test_callers_reach_what_is_published_and_metrics_only() -> None:
         "console": [28085],
         "portal": [28086],
     }
-    assert "ingress" not in policies("production")["sla"]
-    assert "ingress" not in policies("trial")["portal"]
+    for policy, port in ((policies("production")["sla"], 28082), (policies("trial")["portal"], 28086)):
+        assert (len(policy["ingress"]), list(said(policy, "ingress", "from"))) == (1, [("status", (port,))])
 
 
 def test_without_policies_there_are_none() -> None:

@@ -18,6 +18,7 @@ NEWER = (
     "support.mail.oauth",
     "portal",
     "status.public",
+    "status.conditionAlerts",
     "httpRoute.portal",
     "secrets.portal",
     "externalSecrets.keys.portal",
@@ -54,6 +55,7 @@ def template(chart, values, more):
     "more",
     [
         "kafka.prefix=a-",
+        "monitoring.rules.enabled=true",
         f"{KAFKA_OAUTH},{MAIL_OAUTH},kafka.security.usernames.sla=key",
         "portal.publicUrl=https://my.example.ch,secrets.portal=portal",
     ],

@@ -9,7 +9,7 @@ import pytest
 
 from tests.chart.rendering import EVERY_VALUES, Object, component, named, of_kind, pods, refusal, render
 
-SECRET = re.compile(r"(PASSWORD|TOKEN|DATABASE_URL|SECRET|SESSION_KEY|HEADERS)$")
+SECRET = re.compile(r"(PASSWORD|TOKEN|DATABASE_URL|HEARTBEAT_URL|SECRET|SESSION_KEY|HEADERS)$")
 BEFORE = {"pre-install", "pre-upgrade", "pre-rollback"}
 ON_POSTGRES = ("billing", "support", "status")
 DATABASE_CA = ("verify-full", "/etc/garant/database-ca/ca.crt")
@@ -65,7 +65,9 @@ def test_a_trial_s_secrets_are_made_up_and_are_what_its_pods_ask_for() -> None:
             for one in container["env"]:
                 if "secretKeyRef" in one.get("valueFrom", {}):
                     asked = one["valueFrom"]["secretKeyRef"]
-                    assert asked["key"] in made[asked["name"]], f"{name} {one['name']}"
+                    assert asked["key"] in made[asked["name"]] or asked.get("optional"), (
+                        f"{name} {one['name']}"
+                    )
 
 
 @pytest.mark.parametrize("values", ["production", "everything"])

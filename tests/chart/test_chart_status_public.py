@@ -111,7 +111,7 @@ def test_the_public_pods_are_placed_like_the_service_s_unless_they_have_values_o
 def test_another_proxy_can_be_let_in() -> None:
     rule = {"from": [{"ipBlock": {"cidr": "10.9.0.0/16"}}], "ports": [{"protocol": "TCP", "port": 28087}]}
     objects = render("production", f"--set-json=status.public.extraIngress={json.dumps([rule])}")
-    assert named(objects, "NetworkPolicy", "garant-status-public")["spec"]["ingress"] == [rule]
+    assert named(objects, "NetworkPolicy", "garant-status-public")["spec"]["ingress"][1:] == [rule]
 
 
 def test_only_the_status_service_gets_the_signing_key() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -21,6 +22,15 @@ SERVICES = ("sla", "billing", "support", "status", "status-public", "probe")
 COMPONENTS = (*SERVICES, "console", "portal", "trial-kafka", "trial-postgres", "trial-mail", "trial-demo")
 SUMMARY = "/api/v2/summary.json"
 FETCH = "import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1], timeout=10).read().decode())"
+_ASK_OTHERS = """
+from garant.client import BILLING, SLA
+from services.status.settings import StatusSettings
+from shared.conditions.collect import UNWELL, collect_conditions
+for one in collect_conditions([("sla", SLA.url), ("billing", BILLING.url), *StatusSettings().also_watched]):
+    if one.name in UNWELL:
+        print(one.name, one.cases)
+"""
+"""A program for a status pod, which prints the services that are unreachable from there, or not ready."""
 Check = Callable[[], object]
 
 
@@ -67,6 +77,18 @@ class Installation:
     def shown(self) -> str:
         """What the public page says of the demonstration: operational, major_outage, .."""
         return state_in(self.fetch(SUMMARY))
+
+    def check_that_all_are_well(self) -> None:
+        """Fails if the status service reports a service as unreachable or not ready. Its gauge is also empty
+        before the first round, so the others are asked from its pod first."""
+        status = "deployment/garant-status"
+        assert self.kube.python(status, _ASK_OTHERS).strip() == ""
+
+        def reports_none() -> bool:
+            metrics = self.kube.python(status, FETCH, "http://127.0.0.1:28088/metrics")
+            return not re.search(r'garant_status_conditions\{name="(unreachable|not_ready)"', metrics)
+
+        self.until(reports_none, "the latest round has found every service ready")
 
     def until(self, met: Check, what: str, within_s: float = 180) -> None:
         """Returns once it is so; a pod that is being replaced meanwhile is asked again."""

@@ -56,3 +56,7 @@ def test_every_service_at_rest_needs_less_than_120_mb(trial: Installation, found
     services = {pod.name for name in SERVICES for pod in trial.kube.pods(name)}
     assert all(of_pods[name] > 0 for name in services)
     assert {name: used for name, used in of_pods.items() if name in services and used >= AT_REST} == {}
+
+
+def test_the_status_service_finds_every_service_well(trial: Installation) -> None:
+    trial.check_that_all_are_well()

@@ -57,6 +57,7 @@ def test_two_of_every_service_get_ready(production: Installation, found: Found) 
     assert production.kube.pods("console")
     assert not production.kube.waiting_for()
     assert "Succeeded" in production.helm("test", "garant")
+    production.check_that_all_are_well()
 
 
 def test_everything_is_kept_three_times(production: Installation, beside: Beside) -> None:

@@ -18,6 +18,8 @@ status:
   ports: {http: 28088, origin: 28089}
   database: GARANT_STATUS_DATABASE_URL
   token: GARANT_STATUS_TOKEN
+status-public:
+  ports: {http: 28090}
 console:
   args: [run, console]
   ports: {http: 28085}

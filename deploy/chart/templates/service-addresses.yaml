@@ -20,10 +20,10 @@ spec:
     - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
     {{- end }}
 {{- end }}
-{{- range $component := list "sla" "probe" }}
+{{- range $component := list "sla" "billing" "support" "status-public" "probe" }}
 {{- $c := dict "root" $root "component" $component }}
 ---
-# The names of the pods themselves; nothing is balanced over them.
+# The names of the pods themselves; nothing is balanced over them. The status service asks each pod for its conditions.
 apiVersion: v1
 kind: Service
 metadata:

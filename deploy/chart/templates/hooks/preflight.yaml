@@ -73,6 +73,9 @@ volumes:
               - {key: database-url, path: {{ $service }}/database-url}
               {{- end }}
               - {key: token, path: {{ $service }}/token}
+              {{- if eq $service "status" }}
+              - {key: heartbeat-url, path: status/heartbeat-url}
+              {{- end }}
               {{- if eq $service "support" }}
               {{- /* Only what support's own pods get: a password that is left over would win over OAuth. */}}
               {{- $keys := include "garant.mailSecretKeys" $root.Values.support.mail | fromJsonArray }}
