@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -20,7 +21,10 @@ SETTINGS_FILE = "garant.env"
 _LOADED = "_GARANT_SETTINGS_FILE"
 """Tells child processes which file their environment already holds."""
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
-_VALUE = re.compile(r"""(?:\s*'([^']*)'|\s*"([^"]*)"|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)""")
+_VALUE = re.compile(
+    r"""(?:\s*('[^']*'(?:"'"'[^']*')*|"[^"]*")|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)"""
+)
+_APOSTROPHE = "'\"'\"'"  # between single quotes, as shells write it
 _NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
 """The default home is in the current folder, so the file must not be able to set PATH or LD_PRELOAD."""
 
@@ -60,9 +64,9 @@ def read_settings_file(path: Path) -> dict[str, str]:
         elif assignment[2].lstrip(' "').startswith("$"):
             mistake = "variables and commands are not expanded: write the value itself, between single quotes"
         elif not (value := _VALUE.fullmatch(assignment[2])):
-            mistake = "write one setting on each line, with its value between straight quotes"
+            mistake = f"write one setting on each line, like NAME='value', and an apostrophe as {_APOSTROPHE}"
         else:
-            values[assignment[1]] = value[1] or value[2] or (value[3] or "").strip()
+            values[assignment[1]] = value[1][1:-1].replace(_APOSTROPHE, "'") if value[1] else value[2].strip()
             continue
         mistakes.append(f"{path}, line {number}: {mistake}")
     if mistakes:
@@ -72,19 +76,15 @@ def read_settings_file(path: Path) -> dict[str, str]:
 
 def update_settings_file(path: Path, values: Mapping[str, str]) -> None:
     """Sets these variables, and keeps all other lines. Raises SettingsFileInvalid."""
-    new = {name: f"{name}={_quote(value)}" for name, value in values.items()}
+    new = {name: f"{name}={shlex.quote(value)}" for name, value in values.items()}
+    if broken := [name for name, line in new.items() if line.splitlines() != [line]]:
+        raise SettingsFileInvalid(f"{path} cannot hold a line break: give {broken[0]} a value without one.")
     lines = [
         new.get(assignment[1], line) if (assignment := _ASSIGNMENT.fullmatch(line)) else line
         for line in _read_lines(path)
     ]
     lines += [line for line in new.values() if line not in lines]
     write_atomically(path, "".join(f"{line}\n" for line in lines).encode())
-
-
-def _quote(value: str) -> str:
-    if re.fullmatch(r"[\w@%+=:,./-]*", value):
-        return value
-    return f'"{value}"' if "'" in value else f"'{value}'"
 
 
 def _read_lines(path: Path) -> list[str]:

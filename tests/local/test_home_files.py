@@ -1,6 +1,8 @@
 """The files that operators edit in GARANT_HOME, and what a mistake in them does."""
 
 import os
+import subprocess
+from itertools import product
 
 import pytest
 
@@ -44,7 +46,7 @@ def test_a_value_stays_as_it_was_pasted(file, line, value):
     "line",
     [
         *("GARANT_A: hunter2", "GARANT_A='hunter2", "GARANT_A=“hunter2”", 'GARANT_A="$(cat hunter2)"'),
-        *("GARANT_A=hunter2 GARANT_B=2", "GARANT_A='hunter2' GARANT_B='2'"),
+        *("GARANT_A=hunter2 GARANT_B=2", "GARANT_A='hunter2' GARANT_B='2'", "GARANT_A='hunter2''s'"),
         *("LD_PRELOAD=hunter2", "GARANT_HOME=hunter2"),
     ],
 )
@@ -69,6 +71,23 @@ def test_an_update_keeps_the_other_lines(file):
     file.write_text("# mine\nGARANT_A=1\nGARANT_B=2 # why")
     update_settings_file(file, {"GARANT_A": "a #b", "GARANT_C": "3"})
     assert file.read_text() == "# mine\nGARANT_A='a #b'\nGARANT_B=2 # why\nGARANT_C=3\n"
+
+
+def test_every_value_that_is_written_is_read_back_by_garant_and_by_a_shell(file):
+    pieces = ("", "'", '"', "$a", "`", "\\", " ", " #", "é“", " B=", "~", "'\"'\"'")
+    values = {f"GARANT_{number}": "".join(one) for number, one in enumerate(product(pieces, repeat=3))}
+    update_settings_file(file, values)
+    assert read_settings_file(file) == values
+    script = f"set -a; . {file}; exec env"
+    printed = subprocess.run(["/bin/sh", "-c", script], env={}, capture_output=True, encoding="utf-8").stdout
+    assert dict(line.split("=", 1) for line in printed.splitlines()).items() >= values.items()
+
+
+@pytest.mark.parametrize("value", ["a\nGARANT_B=b", "a\r", "a\u2028b"])
+def test_a_value_with_a_line_break_is_not_written(file, value):
+    with pytest.raises(SettingsFileInvalid, match="give GARANT_A a value without one"):
+        update_settings_file(file, {"GARANT_A": value})
+    assert not file.exists()
 
 
 def test_the_check_finds_a_misspelt_setting(file):
