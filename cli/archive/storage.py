@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
 from pyarrow import fs
 
@@ -17,6 +17,7 @@ from shared.security.private_files import write_atomically
 
 _SCHEME = "s3://"
 _CONNECT_TIMEOUT_S, _REQUEST_TIMEOUT_S, _MAX_ATTEMPTS = 5.0, 60.0, 4
+_ENDPOINT = re.compile(r"(?i)(?:(https?)://|(?!https?[:/]))((?:[\w.-]+|\[[\da-f:.]+\])(?::\d+)?)(?:/.*)?")
 
 
 class StorageFailed(OperatorError):
@@ -71,15 +72,18 @@ class Storage:
             )
         return data
 
-    def list_files(self) -> list[str]:
-        """Returns the paths of all files, relative to the location. Raises StorageFailed."""
-        with self._explaining_errors():
-            found = self._files.get_file_info(
-                fs.FileSelector(self._root, recursive=True, allow_not_found=True)
-            )
-        return sorted(
-            one.path.removeprefix(self._root).lstrip("/") for one in found if one.type == fs.FileType.File
-        )
+    def list_files(self, folder: str = "") -> list[str]:
+        """Returns the paths of all files, or of those in `folder`, relative to the location. Leaves out the
+        subfolders that this user may not read, such as a disk's lost+found. Raises StorageFailed."""
+        top = fs.FileSelector(f"{self._root}/{folder}", allow_not_found=True, recursive=not self._folder)
+        with self._explaining_errors(folder):
+            found = self._files.get_file_info(top)
+        paths = {one.path.removeprefix(self._root).lstrip("/"): one for one in found}
+        files = [path for path, one in paths.items() if one.is_file]
+        for path, one in paths.items():
+            if self._folder and one.type == fs.FileType.Directory and os.access(one.path, os.R_OK | os.X_OK):
+                files += self.list_files(path)
+        return sorted(files)
 
     def delete(self, path: str) -> None:
         """Deletes a file. Raises StorageFailed."""
@@ -92,20 +96,29 @@ class Storage:
             yield
         except OSError as error:
             where = f"{self.location}/{path}".rstrip("/")
-            hint = (
-                "Check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the keys."
-                if self._folder is None
-                else "Check that the folder exists, that there is room, and that this user may use it."
-            )
+            hint = "Check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the keys."
+            if re.search(r"(?i)no space left|quota ?exceeded|storage ?full", str(error)):
+                hint = "Make room there. `garant backup` does so if you lower GARANT_BACKUP_KEEP."
+            elif self._folder:
+                hint = "Check that the folder exists, and that this user may use it."
+            elif re.search(r"(?i)checksum|not ?implemented", str(error)):
+                hint = "The store may refuse checksums: set AWS_REQUEST_CHECKSUM_CALCULATION=when_required."
             raise StorageFailed(f"{where}: {error}. {hint}") from error
 
 
 def _open_s3() -> Any:
-    endpoint = urlsplit(os.environ.get("AWS_ENDPOINT_URL_S3") or os.environ.get("AWS_ENDPOINT_URL") or "")
+    scheme = host = None
+    if address := os.environ.get("AWS_ENDPOINT_URL_S3") or os.environ.get("AWS_ENDPOINT_URL"):
+        if not (endpoint := _ENDPOINT.fullmatch(address.strip())):
+            raise StorageFailed("AWS_ENDPOINT_URL is not an address: write it like https://s3.example.ch")
+        scheme, host = endpoint.groups()
+        # Many stores other than Amazon's refuse the SDK's checksum headers. The archive has its own.
+        os.environ.setdefault("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required")
+        os.environ.setdefault("AWS_RESPONSE_CHECKSUM_VALIDATION", "when_required")
     return fs.S3FileSystem(
         region=os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1",
-        endpoint_override=endpoint.netloc or None,
-        scheme=endpoint.scheme or "https",
+        endpoint_override=host,
+        scheme=(scheme or "https").lower(),
         connect_timeout=_CONNECT_TIMEOUT_S,
         request_timeout=_REQUEST_TIMEOUT_S,
         retry_strategy=fs.AwsStandardS3RetryStrategy(max_attempts=_MAX_ATTEMPTS),
