@@ -5,12 +5,14 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
+import signal
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
+from types import NoneType
 
 import click
 
@@ -19,40 +21,76 @@ from cli.archive.write_archive import BeyondRepair, write_archive
 from cli.backup import databases, dumps, home_files
 from cli.backup.restore import restore_installation
 from cli.backup.settings import BackupSettings
+from cli.backup.target import check_target, last_dump_file, open_target
 from cli.local.find_broker import connect_kafka, report_waiting
 from cli.local.run_state import read_run
 from garant.client import SUPPORT
+from garant.client.endpoint import Endpoint
 from garant.client.support.backups import REPORT_BACKUP
 from garant.errors import OperatorError
 from garant.home import home_folder
+from services.status.settings import DATABASE as STATUS_DATABASE
 from shared.clock import wall_clock
-from shared.security.private_files import make_private_folder
+from shared.security.private_files import make_private_folder, write_atomically
 
-_target = click.argument("target", default=lambda: BackupSettings().target)
+_REPORT_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
 
 
 @click.command()
-@_target
-def backup(target: str) -> None:
+@click.argument("target", required=False)
+@click.option("--new-archive", is_flag=True, help="Accept a target that does not have the last backup.")
+def backup(target: str | None, new_archive: bool = False) -> None:
     """Back up everything to a folder or s3://BUCKET/PREFIX.
 
     TARGET defaults to GARANT_BACKUP_TARGET. Secrets are included only with GARANT_BACKUP_PASSPHRASE.
     """
-    home, passphrase = home_folder().absolute(), BackupSettings().read_passphrase()
+    signal.signal(signal.SIGTERM, _raise_stopped)
+    try:
+        _back_up(target, new_archive)
+    except Exception as error:
+        report_failure(error)
+        raise
+    _tell_support(REPORT_BACKUP)
+
+
+def _raise_stopped(*_: object) -> None:
+    raise OperatorError("The backup was stopped, by a shutdown or a time limit. Run `garant backup` again.")
+
+
+def report_failure(error: Exception) -> None:
+    """Tells the support service why the backup failed. An unexpected error's text might quote any data."""
+    is_expected = isinstance(error, OperatorError | click.UsageError | OSError)
+    unexpected = f"An unexpected {type(error).__name__} occurred. Run `garant backup` to see the details."
+    _tell_support(_REPORT_FAILURE, {"reason": str(error) if is_expected else unexpected})
+
+
+def _tell_support(endpoint: Endpoint[None], body: dict[str, str] | None = None) -> None:
+    try:
+        SUPPORT.call(endpoint, body=body)
+    except (OperatorError, OSError) as error:
+        click.echo(f"note: the console will not know of this backup. {error}", err=True)
+
+
+def _back_up(target: str | None, new_archive: bool) -> None:
+    home, settings = home_folder().absolute(), BackupSettings()
+    target = settings.target if target is None else target
+    passphrase, urls = settings.read_passphrase(), databases.find_urls(home)
     if (home / "kafka").exists() and not (read_run(home) or os.environ.get("GARANT_KAFKA_BOOTSTRAP")):
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
     with _open(target, home) as (storage, folder):
+        check_target(storage, home, is_default=target == settings.target, new_archive=new_archive)
         salt = os.urandom(16) if passphrase else b""
         dump = dumps.Dump(f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}", str(home), salt)
-        for config, url in databases.find_urls(home).items():  # first: they must not be newer than Kafka
-            databases.copy_database(url, file := folder / f"{config.name}.db", config)
-            dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
-        dump.signing_keys = databases.read_signing_keys(folder / "status.db")
+        dump.signing_keys = databases.read_signing_keys(urls[STATUS_DATABASE])
         for name in dumps.list_dumps(storage):
             with suppress(ArchiveDamaged):
                 theirs = dumps.read_index(storage, name).signing_keys
                 if theirs and theirs.isdisjoint(dump.signing_keys):
                     raise OperatorError(f"{target} belongs to another installation. Use a new target.")
+        dumps.prune_dumps(storage, dump.name, settings.keep)  # so that keeping fewer frees a full target
+        for config, url in urls.items():  # first: they must not be newer than Kafka
+            databases.copy_database(url, file := folder / f"{config.name}.db", config)
+            dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
         dump.secrets += home_files.collect_files(home, folder / "home", folder / dumps.SECRETS / "home")
         try:
             write_archive(connect_kafka(), storage, version("garant"), wall_clock(), report_waiting)
@@ -60,18 +98,15 @@ def backup(target: str) -> None:
             dumps.write_dump(storage, dump, folder, passphrase)
             raise
         dumps.write_dump(storage, dump, folder, passphrase)
-        dumps.prune_dumps(storage, dump.name, BackupSettings().keep)
+        write_atomically(last_dump_file(storage, home), dump.name.encode())
+        dumps.prune_dumps(storage, dump.name, settings.keep)
     click.echo(f"Backed up to {storage.location} as dump {dump.name}.")
     lacking = ["Without GARANT_BACKUP_PASSPHRASE it has no secrets. After a restore:", *dump.secrets]
     click.echo("Its secrets are encrypted." if passphrase else "\n  ".join(lacking))
-    try:
-        SUPPORT.call(REPORT_BACKUP)
-    except OperatorError as error:
-        click.echo(f"note: the console will not know of this backup. {error}", err=True)
 
 
 @click.command()
-@_target
+@click.argument("target", default=lambda: BackupSettings().target)
 @click.option("--dump", "name", metavar="NAME", help="The dump to restore. Default: the newest.")
 @click.option("--without-secrets", is_flag=True, help="Restore all else, if the passphrase is lost.")
 def restore(target: str, name: str | None, without_secrets: bool) -> None:
@@ -91,6 +126,7 @@ def restore(target: str, name: str | None, without_secrets: bool) -> None:
             raise ArchiveDamaged(f"{error} Nothing was restored. --dump takes: {', '.join(names)}") from None
         for line in restore_installation(storage, home, folder, dump):
             click.echo(line)
+        write_atomically(last_dump_file(storage, home), names[-1].encode())
     if not passphrase:
         click.echo("\n  ".join(["These secrets were not restored:", *dump.secrets]))
     click.echo(f"Restored dump {dump.name}. Start Garant, and run `garant verify`.")
@@ -99,15 +135,13 @@ def restore(target: str, name: str | None, without_secrets: bool) -> None:
 @contextmanager
 def _open(target: str, home: Path) -> Iterator[tuple[Storage, Path]]:
     """Yields the target, and a folder for the unpacked dump. That is not in /tmp, which may be in memory."""
-    path, folder = Path(target).expanduser().resolve(), home / ".backup"
-    if not target.startswith("s3://") and (not target or "://" in target or path == home.resolve()):
-        raise click.UsageError("Give a folder of its own or s3://BUCKET/PREFIX, or set GARANT_BACKUP_TARGET.")
+    storage, folder = open_target(target, home), home / ".backup"
     make_private_folder(home)
     with (home / ".backup.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # a second run waits
         shutil.rmtree(folder, ignore_errors=True)  # of a run that was killed
         make_private_folder(folder / dumps.SECRETS / "home")
         try:
-            yield Storage(target if "://" in target else str(path)), folder
+            yield storage, folder
         finally:
             shutil.rmtree(folder)

@@ -55,7 +55,7 @@ def _connect(url: str | Path, config: DatabaseConfig, *, writes: bool = False) -
         engine.dispose()
 
 
-def read_signing_keys(file: Path) -> set[str]:
+def read_signing_keys(file: str | Path) -> set[str]:
     with _connect(file, STATUS_DATABASE) as connection:
         has_keys = sa.inspect(connection).has_table("signing_keys")  # not before the upgrade from 0.2.0
         return set(connection.scalars(sa.text("SELECT key FROM signing_keys"))) if has_keys else set()

@@ -46,7 +46,7 @@ class Dump(Struct, tag=1, tag_field="format"):
 
 def list_dumps(storage: Storage) -> list[str]:
     """The names of the complete dumps, oldest first."""
-    return [match["name"] for match in map(_PATH.fullmatch, storage.list_files()) if match and match["index"]]
+    return [one["name"] for one in map(_PATH.fullmatch, storage.list_files("dumps")) if one and one["index"]]
 
 
 def read_index(storage: Storage, name: str) -> Dump:

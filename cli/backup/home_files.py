@@ -16,7 +16,7 @@ from shared.security.private_files import create_atomically, write_atomically
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 _REBUILT = re.compile(
-    r"\..*|kafka(\.env)?|logs|lost\+found|probe|run\..*|demo-is-broken|(billing|support|status)\.db.*"
+    r"\..*|kafka(\.env)?|logs|probe|run\..*|demo-is-broken|(billing|support|status)\.db.*"
     r"|status(|-public|-page\.yaml|\.snapshot.*|\.texts.*)"
 )
 _PLAIN_FILE = re.compile(r"empty|(demo-probes|status|seller)\.yaml|.*\.(png|jpe?g)")
@@ -54,8 +54,8 @@ def collect_files(home: Path, plain: Path, secret: Path) -> Iterator[str]:
 
 
 def _list_files(paths: Iterable[Path]) -> Iterator[Path]:
-    """Leaves out archives, virtual environments and the cache."""
-    for path in sorted(paths):
+    """Leaves out archives, virtual environments, the cache, and the lost+found of a mounted disk."""
+    for path in sorted(one for one in paths if one.name != "lost+found"):
         if path.is_file():
             yield path
         elif path.is_dir() and path.resolve() != LocalSettings().cache.expanduser().resolve():

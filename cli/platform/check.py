@@ -13,6 +13,7 @@ from sqlalchemy import URL, Connection, inspect, make_url, text
 from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
+from cli.platform.check_backups import diagnose_backups
 from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_conditions import describe_conditions
 from cli.platform.check_home import check_home_files
@@ -94,6 +95,7 @@ def check(
     kafka_mistakes = check_kafka(inputs, topics_follow)
     check_databases(inputs)
     outside = [] if no_outside else list(configured_systems(inputs, Secrets(secrets), archive, location))
+    outside += [] if no_outside else [OutsideSystem("backups", "target", diagnose_backups)]
     certificates = [
         OutsideSystem(one.service, "certificate", partial(diagnose_certificates, one, no_outside))
         for one in inputs

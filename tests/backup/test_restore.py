@@ -16,6 +16,7 @@ from cli.local.ports import free_port
 from garant.client import SUPPORT
 from garant.client.support.backups import GET_BACKUPS
 from services.billing.tables import BILLING_DATABASE
+from shared.runtime.settings_file import read_settings_file
 from tests.archive.conftest import s3  # noqa: F401
 from tests.garant_up import garant_in, new_environment, running, running_with_history
 from tests.upgrade.releases import database_settings, empty_databases, unpack
@@ -66,6 +67,7 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
     (old / "garant.env").write_text(
         f"GARANT_BACKUP_TARGET={target}\nGARANT_BACKUP_PASSPHRASE=hush é\n"
         "GARANT_STATUS_WEBHOOK_ALLOW_HTTP=true\nGARANT_STATUS_WEBHOOK_ALLOW_PRIVATE=true\n"
+        'GARANT_SECRET_SHOP=it\'s "hush"\n'
     )
     with running_with_history(old) as environment:
         garant = garant_in(environment)
@@ -101,7 +103,10 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
     (new / "support.token").rmdir()
     assert "Invoicing waits" in restore()
     assert (new / "console.token").read_text() == token
+    assert read_settings_file(new / "garant.env")["GARANT_SECRET_SHOP"] == 'it\'s "hush"'  # noqa: S105
     with running(environment) as garant:
+        elsewhere = garant_in(environment | {"GARANT_BACKUP_TARGET": str(tmp_path / "share")})
+        assert "--new-archive" in elsewhere("backup", status=1)
         garant("verify")
         assert garant("evidence", "keys", "list") == keys
         assert query(new / "status.db", "SELECT * FROM webhooks")

@@ -1,0 +1,46 @@
+"""Reads the target of `garant backup`. Restarts and upgrades depend on the check's exit status, so only a
+malformed setting is an error."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+from pathlib import Path
+
+from click import UsageError
+
+from garant.errors import OperatorError
+from garant.home import home_folder
+from shared.runtime.diagnosis import Diagnosis
+
+_WAIT_S = 20
+
+
+def diagnose_backups() -> list[Diagnosis]:
+    if not os.environ.get("GARANT_BACKUP_TARGET"):
+        return []
+    # Only a process can be stopped while it waits for an NFS or S3 server that hangs.
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        (result := pool.apply_async(_try_target)).wait(_WAIT_S)
+        silence = Diagnosis("warning", "it does not answer: check the server of GARANT_BACKUP_TARGET.")
+        return [result.get() if result.ready() else silence]
+
+
+def _try_target() -> Diagnosis:
+    from cli.backup import settings, target  # pyarrow is large, and the check may share a pod's memory
+
+    home, storage = home_folder(), None
+    try:
+        storage = target.open_target(settings.BackupSettings().target, home)
+        target.check_target(storage, home, is_default=True)
+    except (OperatorError, UsageError, OSError) as error:
+        return Diagnosis("warning" if storage or isinstance(error, OSError) else "error", str(error))
+    if (path := Path(storage.location)).is_absolute():
+        folder = next(one for one in (path, *path.parents) if one.exists())
+        if not os.access(folder, os.W_OK):
+            return Diagnosis("warning", f"this user may not write to {folder}: change its owner.")
+        if folder.stat().st_dev == Path("/").stat().st_dev:
+            return Diagnosis("warning", f"{path} is on this server's own disk: mount another one there.")
+    if not target.last_dump_file(storage, home).exists():  # a misspelt bucket looks like an empty one
+        return Diagnosis("warning", f"no backup to {storage.location} is on record yet: run `garant backup`.")
+    return Diagnosis("ok", f"{storage.location} has the last backup")

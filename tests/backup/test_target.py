@@ -1,0 +1,232 @@
+"""What `garant backup` and `garant platform check` do when the target is missing, another one, or full."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+from collections.abc import Callable, Iterator
+from datetime import UTC, datetime, timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from itertools import count
+from pathlib import Path
+from threading import Thread
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from cli.archive.storage import Storage
+from cli.backup import command, databases, dumps, home_files, target
+from cli.local.ports import free_port
+from cli.main import app
+from cli.platform import check, check_backups
+from shared.database import open_engine, write_transaction
+from shared.database.schema import apply_migrations
+from shared.settings import KafkaSettings
+from tests.archive.conftest import s3  # noqa: F401
+from tests.faults.small_disk import SmallDisk, mounted, small_disk
+
+Backup = Callable[..., str]
+"""Runs `garant backup`, and returns the reason that the support service was given; empty for a success."""
+
+
+class Support(BaseHTTPRequestHandler):
+    """Records what is reported."""
+
+    reports: list[tuple[str, Any]]
+    backed_up_at: str | None
+
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(json.dumps({"backed_up_at": self.backed_up_at, "review": None}).encode())
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.reports.append((self.path, json.loads(body or "null")))
+        self.send_response(204)
+        self.end_headers()
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@pytest.fixture(autouse=True)
+def home(clean_environment: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Path]:
+    Support.reports, Support.backed_up_at = [], None
+    (home := tmp_path / "home").mkdir()
+    with ThreadingHTTPServer(("127.0.0.1", 0), Support) as server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        clean_environment.setenv("GARANT_HOME", str(home))
+        clean_environment.setenv("GARANT_SUPPORT_URL", f"http://127.0.0.1:{server.server_port}")
+        clean_environment.setenv("GARANT_SUPPORT_TOKEN", "t" * 40)
+        clean_environment.setenv("GARANT_BACKUP_TARGET", str(tmp_path / "share"))
+        yield home
+        server.shutdown()
+
+
+@pytest.fixture
+def backup(monkeypatch: pytest.MonkeyPatch) -> Iterator[Backup]:
+    nights = (datetime(2027, 1, 1, tzinfo=UTC) + timedelta(days) for days in count())
+    monkeypatch.setattr(command, "datetime", SimpleNamespace(now=lambda _: next(nights)))
+
+    def run(*arguments: str, **settings: str) -> str:
+        environment = {f"GARANT_BACKUP_{name.upper()}": value for name, value in settings.items()}
+        result = CliRunner(env=environment).invoke(app, ["backup", *arguments])
+        ((path, body),), Support.reports = Support.reports, []
+        assert path == ("/backups/failure" if result.exit_code else "/backups")
+        return body["reason"] if body else ""
+
+    handler = signal.getsignal(signal.SIGTERM)
+    yield run
+    signal.signal(signal.SIGTERM, handler)
+
+
+@pytest.fixture
+def installation(home: Path, topics: KafkaSettings) -> None:
+    for config, url in databases.find_urls(home).items():
+        with write_transaction(engine := open_engine(url, config)) as connection:
+            apply_migrations(connection, config)
+        engine.dispose()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_a_target_without_the_last_backup_is_refused_unless_that_is_meant(
+    backup: Backup, tmp_path: Path
+) -> None:
+    share = tmp_path / "share"
+    assert not backup()
+    share.rename(tmp_path / "first")
+    assert "--new-archive" in backup()
+    assert "--new-archive" in backup(str(share), target="")
+    assert "--new-archive" in backup(target=str(tmp_path / "misspelt"))
+    assert not share.exists()
+    assert not backup(str(tmp_path / "a copy for once"))
+    assert not backup("--new-archive")
+    assert not backup()
+    shutil.rmtree(share)
+    (tmp_path / "first").rename(share)
+    assert "does not have this installation's last backup" in backup()
+
+
+def test_a_backup_that_only_the_support_service_remembers_is_missed(backup: Backup) -> None:
+    Support.backed_up_at = "2026-12-01T03:15:00.000Z"
+    assert "--new-archive" in backup()
+
+
+def test_not_even_the_first_backup_goes_to_a_share_that_is_not_mounted(
+    backup: Backup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    line = f"nas:/backups {tmp_path}/my\\040share/ nfs nofail 0 0\n"
+    for name, text in (("_FSTAB", f"# a comment\n\n/dev/a / ext4\n{line}"), ("_MOUNTED", "")):
+        monkeypatch.setattr(target, name, tmp_path / name)
+        (tmp_path / name).write_text(text)
+    folder = str(tmp_path / "my share/garant")
+    assert "is not mounted" in backup(folder) == backup(folder, "--new-archive")
+    assert "is not mounted" not in backup(str(tmp_path / "my share 2"))
+    (tmp_path / "_MOUNTED").write_text(line)
+    assert "is not mounted" not in backup(folder)
+
+
+@pytest.fixture
+def disk(tmp_path: Path) -> Iterator[SmallDisk]:
+    with small_disk(tmp_path / "share", 4) as mounted_disk:
+        yield mounted_disk
+
+
+@mounted
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_keeping_fewer_frees_a_full_target_but_never_costs_the_newest_dump(
+    backup: Backup, tmp_path: Path, disk: SmallDisk, request: pytest.FixtureRequest
+) -> None:
+    storage = Storage(str(disk.folder))
+    assert not any(backup() for _ in range(3))
+    disk.fill()
+    assert "lower GARANT_BACKUP_KEEP" in backup()
+    assert len(dumps.list_dumps(storage)) == 3
+    assert not backup(keep="1")
+    (newest,) = dumps.list_dumps(storage)
+    disk.fill()
+    assert "No space left" in backup(keep="1")
+    dumps.read_dump(storage, dumps.read_index(storage, newest), tmp_path / "out", "")
+
+
+def test_wrong_settings_are_reported_as_a_failed_backup(backup: Backup, home: Path) -> None:
+    assert "set GARANT_BACKUP_TARGET" in backup(target="")
+    assert "GARANT_BACKUP_KEEP" in backup(keep="none")
+    assert "no-such-file" in backup(passphrase_file="no-such-file")  # noqa: S106
+    assert "Check GARANT_HOME" in backup()
+    (home / "kafka").mkdir()
+    assert "Garant is not running" in backup()
+
+
+def test_a_defect_and_a_shutdown_are_reported_too(backup: Backup, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(databases, "find_urls", lambda _: int("hush"))
+    assert backup() == "An unexpected ValueError occurred. Run `garant backup` to see the details."
+    monkeypatch.setattr(databases, "find_urls", lambda _: signal.raise_signal(signal.SIGTERM))
+    assert "was stopped" in backup()
+
+
+def test_the_lost_and_found_of_a_disk_in_the_home_is_left_out(home: Path, tmp_path: Path) -> None:
+    Storage(str(home)).write("disk/lost+found/#12", b"")
+    assert list(home_files.collect_files(home, tmp_path / "plain", tmp_path / "secret")) == []
+
+
+@pytest.fixture
+def checked(monkeypatch: pytest.MonkeyPatch) -> Callable[..., str]:
+    """Runs `garant platform check` without Kafka, and returns its line about backups."""
+    monkeypatch.setattr(check, "check_kafka", lambda *_: [])
+
+    def run(*arguments: str, **environment: str) -> str:
+        result = CliRunner(env=environment).invoke(app, ["platform", "check", "sla", *arguments])
+        line = "".join(one for one in result.output.splitlines() if ": backups: " in one)
+        assert result.exit_code == line.startswith("error"), result.output
+        return line
+
+    return run
+
+
+@pytest.mark.slow
+def test_the_check_fails_only_for_a_malformed_setting(
+    checked: Callable[..., str], home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert checked(GARANT_BACKUP_TARGET="") == checked("--no-outside") == ""
+    for wrong in (
+        {"GARANT_BACKUP_TARGET": "ftp://a"},
+        {"GARANT_BACKUP_TARGET": "s3://"},
+        {"GARANT_BACKUP_KEEP": "0"},
+    ):
+        assert checked(**wrong).startswith("error")
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "access", lambda path, mode: mode != os.W_OK and Path(path).exists())
+        assert "may not write" in check_backups._try_target().text
+    assert checked(GARANT_BACKUP_TARGET="/no-such-share/garant").startswith("warning")
+    (home / ".last-dumps").mkdir()
+    assert checked().startswith("warning: backups: target: /")
+    assert "last backup" in checked()
+
+
+def test_the_check_warns_of_a_target_that_does_not_answer_in_time(
+    checked: Callable[..., str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(check_backups, "_WAIT_S", 0)
+    assert checked().startswith("warning: backups: target: it does not answer")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("s3", "installation")
+def test_the_check_tries_a_bucket(
+    checked: Callable[..., str], backup: Backup, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GARANT_BACKUP_TARGET", "s3://archive/garant")
+    assert checked().endswith("is on record yet: run `garant backup`.")
+    assert not backup()
+    assert checked() == "ok: backups: target: s3://archive/garant has the last backup"
+    assert checked(GARANT_BACKUP_TARGET="s3://misspelt/garant").startswith("warning")
+    assert checked(AWS_SECRET_ACCESS_KEY="wrong").startswith("warning")  # noqa: S106
+    assert checked(AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}").startswith("warning")
