@@ -12,7 +12,6 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
-from types import NoneType
 
 import click
 
@@ -26,14 +25,12 @@ from cli.local.find_broker import connect_kafka, report_waiting
 from cli.local.run_state import read_run
 from garant.client import SUPPORT
 from garant.client.endpoint import Endpoint
-from garant.client.support.backups import REPORT_BACKUP
+from garant.client.support.backups import REPORT_BACKUP, REPORT_BACKUP_FAILURE
 from garant.errors import OperatorError
 from garant.home import home_folder
 from services.status.settings import DATABASE as STATUS_DATABASE
 from shared.clock import wall_clock
 from shared.security.private_files import make_private_folder, write_atomically
-
-_REPORT_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
 
 
 @click.command()
@@ -61,7 +58,7 @@ def report_failure(error: Exception) -> None:
     """Tells the support service why the backup failed. An unexpected error's text might quote any data."""
     is_expected = isinstance(error, OperatorError | click.UsageError | OSError)
     unexpected = f"An unexpected {type(error).__name__} occurred. Run `garant backup` to see the details."
-    _tell_support(_REPORT_FAILURE, {"reason": str(error) if is_expected else unexpected})
+    _tell_support(REPORT_BACKUP_FAILURE, {"reason": str(error)[:1_000] if is_expected else unexpected})
 
 
 def _tell_support(endpoint: Endpoint[None], body: dict[str, str] | None = None) -> None:

@@ -22,7 +22,9 @@ _REBUILT = re.compile(
 _PLAIN_FILE = re.compile(r"empty|(demo-probes|status|seller)\.yaml|.*\.(png|jpe?g)")
 _NAMES_PLAIN_FILE = re.compile(r"GARANT_\w+_(CONFIG|(SELLER|CSV|CA)_FILE)")
 _OWN_SECRET = re.compile(r"(billing|support|status|portal|mail)\.token|garant\.env")
-_SECRET_NAME = re.compile(r"SECRET|(TOKEN|PASSWORD|PASSPHRASE|KEY|KEY_ID|HEADERS|(DATABASE|WEBHOOK)_URL)$")
+_SECRET_NAME = re.compile(
+    r"SECRET|(TOKEN|PASSWORD|PASSPHRASE|KEY|KEY_ID|HEADERS|(DATABASE|WEBHOOK|HEARTBEAT)_URL)$"
+)
 _LOGIN_OR_QUERY = re.compile(r":\S*@|://.*\?")
 _PLAIN_HEADER = re.compile(r"accept.*|user-agent|cache-control|x-scope-orgid", re.IGNORECASE)
 _MISSING = {"env": "NOT_IN_THE_BACKUP"}

@@ -107,6 +107,7 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
     with running(environment) as garant:
         elsewhere = garant_in(environment | {"GARANT_BACKUP_TARGET": str(tmp_path / "share")})
         assert "--new-archive" in elsewhere("backup", status=1)
+        assert "--new-archive" in str(query(new / "support.db", "SELECT reason FROM backup_failures"))
         garant("verify")
         assert garant("evidence", "keys", "list") == keys
         assert query(new / "status.db", "SELECT * FROM webhooks")

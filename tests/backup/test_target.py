@@ -161,6 +161,7 @@ def test_wrong_settings_are_reported_as_a_failed_backup(backup: Backup, home: Pa
     assert "GARANT_BACKUP_KEEP" in backup(keep="none")
     assert "no-such-file" in backup(passphrase_file="no-such-file")  # noqa: S106
     assert "Check GARANT_HOME" in backup()
+    assert len(backup(passphrase_file="long/" * 300)) == 1_000
     (home / "kafka").mkdir()
     assert "Garant is not running" in backup()
 
