@@ -103,6 +103,8 @@ class Agent:
         self._is_watching = False
         self._connect_s = 20e-6
         self._warned: dict[tuple[str, str], int] = {}
+        self.expiring: dict[tuple[str, str], int] = {}
+        """When the certificates expire (ms) that are within their `certificate_days`, by target and check."""
         self._network_gone = False
         self._stopping = asyncio.Event()
         self._idle = asyncio.Event()
@@ -124,6 +126,7 @@ class Agent:
         before, self._checks = self._checks, {probe.key for probe in probes}
         for key in before - self._checks:
             self._metrics.certificate_ends.remove(*key)
+            self.expiring.pop(key, None)
         self._notices.forget(before - self._checks)
         self._schedule.restart(set(self._probes), self._clock.now_ms())
 
@@ -364,7 +367,11 @@ class Agent:
         self._metrics.certificate_ends.labels(probe.target, probe.check).set(ends_ms / 1_000)
         days = probe.config.certificate_days if isinstance(probe.config, Http) else 0
         now_ms = int(self._clock.now_ms())
-        if ends_ms - now_ms < days * DAY and now_ms - self._warned.get(probe.key, 0) >= DAY:
+        if ends_ms - now_ms >= days * DAY or probe.key not in self._checks:
+            self.expiring.pop(probe.key, None)
+            return
+        self.expiring[probe.key] = ends_ms
+        if now_ms - self._warned.get(probe.key, 0) >= DAY:
             self._warned[probe.key] = now_ms
             log.warning(
                 "check.certificate_ends_soon",

@@ -15,8 +15,9 @@ from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
 from services.probe.results.outbox import Outbox
+from shared.clock import wall_clock
 from shared.conditions.declarations import Finding
-from shared.conditions.watch import ConditionWatch
+from shared.conditions.watch import ConditionWatch, describe_certificate
 from shared.security.proxies import refuse_public
 from shared.service.health import Server
 from shared.web.limits import limit_bodies
@@ -60,22 +61,28 @@ def application(
             body["request_problems"] = requests.problems
         return JSONResponse(body, 200 if is_ready else 503)
 
-    async def update_metrics() -> list[Finding]:
+    def update_metrics() -> None:
         metrics.running.set(agent.running)
         metrics.spooled.set(len(outbox.spool))
         count(metrics.dropped, outbox.spool.dropped + outbox.overflowed)
         count(metrics.torn, outbox.spool.torn)
         metrics.request_problems.set(len(requests.problems or ()) if requests else 0)
         metrics.kafka_away.set(outbox.away)
-        return []  # the metrics show all of an agent's conditions
+
+    async def find_conditions() -> list[Finding]:
+        update_metrics()
+        return [
+            ("target_certificate_expiring", describe_certificate(target, expires_at, wall_clock()))
+            for (target, _), expires_at in agent.expiring.items()
+        ]
 
     async def read_metrics(request: Request) -> Response:
         if refusal := refuse_public(request.scope):
             return refusal
-        await update_metrics()
+        update_metrics()
         return Response(generate_latest(metrics.registry), media_type=CONTENT_TYPE_LATEST)
 
-    conditions = ConditionWatch("probe", metrics.registry, list, update_metrics)
+    conditions = ConditionWatch("probe", metrics.registry, list, find_conditions)
     routes = {"/live": live, "/ready": ready, "/metrics": read_metrics, "/conditions": conditions.respond}
     return Starlette(routes=[Route(path, answer) for path, answer in routes.items()])
 

@@ -64,7 +64,7 @@ class ConditionWatch:
         self._since = {key: self._since.get(key, now) for key in keys}
         for name, case in findings:
             lasted_ms = now - self._since[name, case.subject]
-            case.is_pending = 0 <= lasted_ms < self._declared[name].for_minutes * MINUTE
+            case.is_pending |= 0 <= lasted_ms < self._declared[name].for_minutes * MINUTE
             case.services = [self._service]
         return group_findings(self._declared, findings) + self.passed_on
 
@@ -93,5 +93,10 @@ class ConditionWatch:
 def find_expiring_certificates(now: int) -> Iterator[Finding]:
     """The certificates that this process depends on, and that should have been renewed by `now` (ms)."""
     for one in list_expiring():
-        stage = sum(one.at - now <= left for left in _CERTIFICATE_STAGES_MS)
-        yield "certificate_expiring", ConditionCase(subject=one.name, value=one.at / SECOND, stage=stage)
+        yield "certificate_expiring", describe_certificate(one.name, one.at, now)
+
+
+def describe_certificate(subject: str, expires_at: int, now: int) -> ConditionCase:
+    """The case of a certificate that expires soon, or has expired. Times are in ms."""
+    stage = sum(expires_at - now <= left for left in _CERTIFICATE_STAGES_MS)
+    return ConditionCase(subject=subject, value=expires_at / SECOND, stage=stage)
