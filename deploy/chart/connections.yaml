@@ -6,7 +6,7 @@
 # `ports` are those of the component `to`; what is outside has its ports in the values (networkPolicy).
 # `pings`: echo requests too, which a policy can only allow by naming no port.
 # `when`: trial, or what the values must name for the connection to exist (mail, httpRoute, monitoring, otlp,
-# archive, console, portal). console.signIn is a console with an identity provider or with sign-in by email.
+# archive, console, portal).
 connections:
   # Names.
   - {from: any, to: dns}
@@ -34,7 +34,7 @@ connections:
   - {from: status, to: billing, ports: [28083]}
   - {from: status, to: probe, ports: [28091]}
   - {from: status, to: status-public, ports: [28090]}
-  - {from: status, to: console, ports: [28085], when: console.signIn}
+  - {from: status, to: console, ports: [28085], when: console}
   - {from: status, to: portal, ports: [28086], when: portal}
   # The public pods copy the pages, and pass subscriptions on.
   - {from: status-public, to: status, ports: [28089]}

@@ -30,7 +30,7 @@ class ConditionCase(Answer):
     value: float = Field(default=0, description="A count, a share, seconds, or a Unix time in seconds")
     detail: str = Field(default="", description="The reason, in English")
     stage: int = Field(default=0, description="It rises when the case gets worse, and staff are told again")
-    is_pending: bool = Field(default=False, description="It has not lasted long enough to need a person yet")
+    is_pending: bool = Field(default=False, description="It holds, but nobody has to be told yet")
     services: list[str] = Field(default=[], description="Those that report it")
 
 

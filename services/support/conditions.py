@@ -58,10 +58,11 @@ def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
             "backup_failed",
             ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=failure.at),
         )
-    elif backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:
-        yield "backup_old", ConditionCase(value=backed_up_at / SECOND)
+    # Beside a failure these two are no news, but they are not resolved either.
+    if backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:
+        yield "backup_old", ConditionCase(value=backed_up_at / SECOND, is_pending=failure is not None)
     elif not backed_up_at and os.environ.get("GARANT_BACKUP_TARGET"):
-        yield "backup_missing", ConditionCase()
+        yield "backup_missing", ConditionCase(is_pending=failure is not None)
     if are_links_paused(connection, for_staff=True):
         yield "restore_unreviewed", ConditionCase()
 

@@ -17,6 +17,8 @@ SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 """Those that know all conditions between them: the status service passes on those of the agents."""
 UNWELL = ("unreachable", "not_ready")
 """The conditions of a service whose other conditions may be unknown."""
+_DECLARING = ("probe", *(one.name for one in SERVICES))
+"""Others are only asked whether they are ready, so that no public process can put text into an alert."""
 _TIMEOUT_S = 5.0
 _AT_ONCE = 16
 
@@ -34,7 +36,7 @@ def collect_conditions(
 
 
 def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]:
-    """The conditions with only those cases that have lasted long enough to need a person."""
+    """The conditions with only those cases that people have to be told of."""
     cut = ((one, [case for case in one.cases if not case.is_pending]) for one in conditions)
     return [one.model_copy(update={"cases": cases}) for one, cases in cut if cases]
 
@@ -60,16 +62,16 @@ def _list_addresses(url: str) -> list[str]:
 
 
 def _ask_instance(name: str, url: str) -> list[ActiveCondition]:
-    response = send_request("GET", f"{url}/conditions", timeout_s=_TIMEOUT_S)
-    if response.status == 200:
-        return [ActiveCondition.model_validate(one) for one in response.json()]
-    if response.status not in (404, 421):
-        why = response.text[:300].strip() if response.status == 403 else ""  # a proxy is in between
-        raise ConnectionError(f"it answered {response.status}. {why}".strip())
-    # The console, the public processes and earlier releases can only say whether they are ready.
+    if name in _DECLARING:
+        response = send_request("GET", f"{url}/conditions", timeout_s=_TIMEOUT_S)
+        if response.status == 200:
+            return [ActiveCondition.model_validate(one) for one in response.json()]
+        if response.status != 404:  # 404 is from an earlier release
+            why = response.text[:300].strip() if response.status == 403 else ""  # a proxy is in between
+            raise ConnectionError(f"it answered {response.status}. {why}".strip())
     response = send_request("GET", f"{url}/ready", timeout_s=_TIMEOUT_S)
-    answer = dict(response.json())
-    return [] if response.status == 200 else _describe("not_ready", name, "; ".join(answer.get("wrong", ())))
+    problems = "; ".join(dict(response.json()).get("wrong", ())) if name in _DECLARING else ""
+    return [] if response.status == 200 else _describe("not_ready", name, problems)
 
 
 def _describe(condition: str, service: str, detail: str) -> list[ActiveCondition]:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from garant.client import quote_path
 from garant.client.conditions import ConditionCase, ConditionKind
 from garant.time import SECOND
-from shared.locales.locale import Locale
+from shared.locales.locale import Locale, elide_articles
 
 _PLACEHOLDERS: Mapping[str, Callable[[ConditionCase, Locale, str], str]] = {
     "subject": lambda case, _locale, _zone: case.subject,
@@ -26,7 +26,7 @@ def word_case(kind: ConditionKind, case: ConditionCase, locale: Locale, zone: st
     def fill(match: re.Match[str]) -> str:
         return _PLACEHOLDERS[match[1]](case, locale, zone) if match[1] in _PLACEHOLDERS else match[0]
 
-    return re.sub(r"\{(\w+)\}", fill, _translate(kind.sentence, locale))
+    return elide_articles(re.sub(r"\{(\w+)\}", fill, _translate(kind.sentence, locale)), locale.language)
 
 
 def link_case(kind: ConditionKind, case: ConditionCase) -> str:

@@ -24,7 +24,6 @@ ALL_ON = {
     "otlp.console",
     "console",
     "console.oidc",
-    "console.signIn",
     "portal",
     "portal.console",
     "httpRoute.portal",

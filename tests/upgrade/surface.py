@@ -165,7 +165,7 @@ def api_routes(service: str, openapi: dict[str, Any]) -> Things:
 
 _LATER_ALERTS = [
     {"$ref": f"#/components/schemas/{one}"}
-    for one in ("IbanChanged", "EmailsQuarantined", "TerminationRightsGained")
+    for one in ("IbanChanged", "EmailsQuarantined", "TerminationRightsGained", "ConditionChanged")
 ]
 """The alternatives of a union are merged. These are kept apart: no older program has to send their fields."""
 

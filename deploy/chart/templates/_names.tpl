@@ -14,14 +14,9 @@ StatefulSet's 52 (its pods carry a label of the name and a hash). */}}
 {{- if eq .Values.mode "trial" }}true{{ end -}}
 {{- end -}}
 
-{{/* Whether staff sign in to the console, at an identity provider or by email. */}}
-{{- define "garant.consoleSignIn" -}}
-{{- if or .Values.console.oidc.issuer .Values.console.emailSignIn }}true{{ end -}}
-{{- end -}}
-
 {{/* Whether there is a console: in a production only where staff can sign in. */}}
 {{- define "garant.console" -}}
-{{- if or (eq .Values.mode "trial") (include "garant.consoleSignIn" .) }}true{{ end -}}
+{{- if or (eq .Values.mode "trial") .Values.console.oidc.issuer .Values.console.emailSignIn }}true{{ end -}}
 {{- end -}}
 
 {{/* Whether there is a portal: in a production only with an address. */}}

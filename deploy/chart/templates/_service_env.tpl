@@ -50,11 +50,11 @@
 
 {{/* Whom the status service asks for conditions, and whom it tells. An instance knows only its own conditions, so
 the names that end in -pods lead to every pod. Support is among the further ones for that reason: GARANT_STATUS_SUPPORT_URL
-leads to a single pod that is ready. A console without sign-in refuses requests from other pods, and is left out. */}}
+leads to a single pod that is ready. */}}
 {{- define "garant.conditionsEnv" -}}
 {{- $full := include "garant.fullname" .root -}}
 {{- $watched := list (printf "support=http://%s-support-pods:28084" $full) (printf "probe=http://%s-probe-pods:28091" $full) (printf "status-page=http://%s-status-public-pods:28090" $full) -}}
-{{- if include "garant.consoleSignIn" .root }}{{ $watched = append $watched (printf "console=http://%s-console:28085" $full) }}{{ end -}}
+{{- if include "garant.console" .root }}{{ $watched = append $watched (printf "console=http://%s-console:28085" $full) }}{{ end -}}
 {{- if include "garant.portal" .root }}{{ $watched = append $watched (printf "portal=http://%s-portal:28086" $full) }}{{ end -}}
 - {name: GARANT_SLA_URL, value: "http://{{ $full }}-sla-pods:28082"}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing-pods:28083"}

@@ -64,7 +64,10 @@ class ConditionRounds:
     async def make_round(self) -> None:
         """Raises DBAPIError."""
         services = [(SLA.name, SLA.url), (BILLING.name, BILLING.url), ("support", self._settings.support_url)]
-        self.watch.passed_on = await asyncio.to_thread(collect_conditions, self._settings.also_watched)
+        # The console asks these services itself, and must not get an older answer of theirs from here.
+        others = [one for one in self._settings.also_watched if one[0] not in dict(services)]
+        services += [one for one in self._settings.also_watched if one not in others]
+        self.watch.passed_on = await asyncio.to_thread(collect_conditions, others)
         found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
         holding = drop_pending(found)
         metrics.CONDITIONS.clear()

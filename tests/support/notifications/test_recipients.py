@@ -1,0 +1,91 @@
+"""Alerts go to the invited people by role, until the settings name others."""
+
+from __future__ import annotations
+
+import pytest
+from sqlalchemy import insert, update
+
+from garant.choices import Role
+from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
+from services.support.settings import SupportSettings
+from services.support.tables import outgoing_emails, staff
+from tests.support.helper import open_ticket
+
+NOW = "2026-11-06T09:00:00Z"
+
+
+def add_staff(engine, **roles):
+    with engine.begin() as connection:
+        for name, role in roles.items():
+            row = {"person": name, "name": name, "email": f"{name}@vendor.example", "roles": [role]}
+            connection.execute(insert(staff).values(row | {"invited": name != "sso"}))
+
+
+@pytest.mark.parametrize(
+    ("roles", "wanted", "names"),
+    [
+        ({"olga": "operations", "ada": "admin", "sam": "support"}, Role.OPERATIONS, ["olga"]),
+        ({"ada": "admin", "sam": "support", "sso": "operations"}, Role.OPERATIONS, ["ada"]),
+        ({"bea": "billing", "sam": "support"}, Role.OPERATIONS, ["bea", "sam"]),
+        ({"aud": "auditor", "bea": "billing", "sam": "support"}, None, ["bea", "sam"]),
+        ({"sso": "admin"}, None, []),
+    ],
+)
+def test_a_role_that_nobody_has_falls_to_the_admins_and_then_to_everybody(engine, roles, wanted, names):
+    add_staff(engine, **roles)
+    with engine.connect() as connection:
+        found = list_alert_recipients(connection, SupportSettings(), wanted)
+    assert found == [f"{name}@vendor.example" for name in names]
+
+
+def test_the_settings_replace_the_invited_people(engine):
+    add_staff(engine, sam="support")
+    chosen, both = SupportSettings(alert_to="ops@vendor.example"), SupportSettings(staff="all@vendor.example")
+    with engine.connect() as connection:
+        assert list_alert_recipients(connection, chosen, Role.SUPPORT) == ("ops@vendor.example",)
+        assert list_ticket_staff(connection, chosen) == ["sam@vendor.example"]
+        assert list_alert_recipients(connection, both) == list_ticket_staff(connection, both) == both.staff
+
+
+def read_conditions(http):
+    """Those that come from the database: the metrics are shared with other tests."""
+    found = http.get("/conditions").json()
+    names = ("backup_", "assignee_", "alerts_")
+    return [
+        (one["name"], case["subject"] or case["detail"])
+        for one in found
+        for case in one["cases"]
+        if one["name"].startswith(names) and not case["is_pending"]
+    ]
+
+
+def test_an_address_that_refuses_alerts_is_a_condition_until_one_arrives(engine, http, clock):
+    add_staff(engine, olga="operations")
+    for number, (state, found) in enumerate([("bounced", [("alerts_undelivered", "")]), ("accepted", [])]):
+        clock.now += 1
+        alert = {"alert": str(number), "at": NOW, "zone": "UTC", "about": {"type": "test"}}
+        [email] = http.post("/staff-alerts", json=alert).json()["emails"]
+        with engine.begin() as connection:
+            connection.execute(update(outgoing_emails).filter_by(id=email).values(state=state))
+        assert read_conditions(http) == found
+
+
+@pytest.mark.parametrize(("method", "path"), [("POST", "/remove"), ("DELETE", "")])
+def test_the_open_ticket_of_somebody_who_has_left_is_a_condition(engine, http, method, path):
+    add_staff(engine, **{"staff-1": "support"})
+    ticket = open_ticket(http)
+    http.post(f"/tickets/{ticket}/assignee", json={"assignee": "staff-1"}).raise_for_status()
+    assert read_conditions(http) == []
+    http.request(method, f"/staff/staff-1{path}", json={} if path else None).raise_for_status()
+    assert read_conditions(http) == [("assignee_removed", ticket)]
+
+
+def test_a_failed_backup_is_a_condition_until_one_succeeds(http, clock):
+    http.post("/backups").raise_for_status()
+    clock.now += 37 * 3_600_000
+    assert read_conditions(http) == [("backup_old", "")]
+    for reason in ("The share is not mounted.", "The target is full."):
+        http.post("/backups/failure", json={"reason": reason}).raise_for_status()
+        assert read_conditions(http) == [("backup_failed", reason)]
+    http.post("/backups").raise_for_status()
+    assert read_conditions(http) == []
