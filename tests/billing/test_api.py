@@ -40,7 +40,7 @@ def test_every_route_but_health_requires_the_token(http: TestClient) -> None:
     for path, methods in paths.items():
         for method in methods:
             response = http.request(method, path, headers={"Authorization": "Bearer wrong"})
-            if path in ("/live", "/ready", "/metrics"):
+            if path in ("/live", "/ready", "/metrics", "/conditions"):
                 assert response.status_code == 200
             else:
                 assert response.status_code == 401, path

@@ -61,7 +61,7 @@ def test_each_json_route_has_an_endpoint_with_its_answer(service):
     answers = {
         name_route(method, route.path): route.response_model or NoneType
         for route in iter_route_contexts(build_api(service).routes)
-        if route.include_in_schema and route.path not in ("/live", "/ready")
+        if route.include_in_schema and route.path not in ("/live", "/ready", "/conditions")
         for method in route.methods
     }
     declared = {name_route(one.method, one.path): one.answer for one in find_endpoints(service).values()}

@@ -53,7 +53,7 @@ def test_every_route_but_health_and_the_webhook_wants_the_token(http: httpx.Clie
             response = http.request(method, path)
             assert route["tags"], path
             assert len(route["description"]) > 10, path
-            if path in ("/live", "/ready", "/metrics"):
+            if path in ("/live", "/ready", "/metrics", "/conditions"):
                 assert response.status_code == 200
             elif path == "/zammad":
                 assert "set GARANT_SUPPORT_ZAMMAD_SECRET" in response.json()["detail"]
