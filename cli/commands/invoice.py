@@ -176,7 +176,7 @@ def list_drafts(as_json: bool) -> None:
 @click.argument("last_number", default="")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 def resume_invoicing(last_number: str, yes: bool) -> None:
-    """Resume invoicing after a restore, or confirm that the clock is right.
+    """Resume invoicing after a restore or a jump of the clock.
 
     LAST_NUMBER, after a restore, is the highest on an invoice or credit note that went out. Leave it out if
     none ever did.

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+from functools import partial
 from pathlib import Path
 
 import pytest
 from fastapi import FastAPI
 from fastapi.responses import Response
+from prometheus_client import CollectorRegistry
 
 from cli.local.ports import HOST, free_port
-from garant.time import DAY, format_instant
+from garant.time import DAY
+from shared.conditions.watch import ConditionWatch
+from shared.security.certificate_watch import Expiry
+from shared.web.api import add_conditions
 from tests.commands.helper import serve_api
 from tests.console.console import new_console, sign_in
 from tests.status.helper import clock as clock_at
@@ -23,12 +29,15 @@ def test_a_certificate_of_two_services_is_one_line(
         clean_environment.setenv(f"GARANT_{name}_URL", f"http://{HOST}:{free_port()}")
         clean_environment.setenv(f"GARANT_{name}_TOKEN", "none")
     clock, service = clock_at(), FastAPI()
-    expiring = {"GARANT_KAFKA_CA_FILE": format_instant(clock() + 9 * DAY)}
-    service.add_api_route("/ready", lambda: {"expiring_certificates": expiring})
+    expiry = Expiry("GARANT_KAFKA_CA_FILE", clock() + 9 * DAY, True)
+    clean_environment.setattr("shared.security.certificate_watch._latest", [expiry])
+    add_conditions(
+        service, ConditionWatch("sla", CollectorRegistry(), list, partial(asyncio.sleep, 0, []), clock)
+    )
     service.add_api_route("/{other:path}", lambda: Response(status_code=503))
     browser = new_console(tmp_path, clock)
     sign_in(browser)
     with serve_api(service, "sla"), serve_api(service, "status"):
         page = browser.get(f"/{screen}").text
 
-    assert page.count("The certificate of GARANT_KAFKA_CA_FILE expires on") == 1
+    assert page.count("The certificate of GARANT_KAFKA_CA_FILE is valid only until") == 1

@@ -309,6 +309,7 @@ def test_the_token_of_the_portal_opens_no_other_route_and_no_other_token_opens_i
         "GET /live",
         "GET /ready",
         "GET /metrics",
+        "GET /conditions",
         "GET /openapi.json",
         "HEAD /openapi.json",
         "POST /zammad",

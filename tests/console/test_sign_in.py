@@ -242,8 +242,8 @@ def test_a_screen_names_the_services_that_are_away_and_shows_the_rest(
     page = browser.get("/today").text
 
     assert "Currently unreachable: Support, Billing and Status page" in page
-    assert "Support is unreachable" in page
-    assert browser.get("/system").text.count("No response") == 4
+    assert "The support service is unreachable" in page
+    assert browser.get("/system").text.count("Unreachable") == 4
 
 
 def test_a_page_whose_service_is_away_appears_when_that_is_back(tmp_path: Path, clock: SetClock) -> None:

@@ -353,6 +353,7 @@ NOT_PERSONAL = {
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
     "rejection_offsets": "topic digest",
     "activity": "id action author subject account reason",
+    "backup_failures": "reason",
     "skipped_steps": "step author",
     "profile": "field value",
     "terms_records": "value",
