@@ -32,7 +32,7 @@ def last_dump_file(storage: Storage, home: Path) -> Path:
 
 def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive: bool = False) -> None:
     """Raises OperatorError if the target is not mounted, or lacks the last dump that went there. Once the
-    installation has been backed up or restored anywhere, GARANT_BACKUP_TARGET must not be empty of dumps."""
+    installation has been backed up or restored anywhere, GARANT_BACKUP_TARGET must hold at least one dump."""
     with suppress(OSError):  # only Linux has both files
         for point in _read_mount_points(_FSTAB) - _read_mount_points(_MOUNTED):
             if Path(storage.location).is_relative_to(point):

@@ -27,4 +27,4 @@ def describe_conditions(home: Path) -> Iterator[str]:
             reason = f" ({case.detail})" if case.detail else ""
             yield one_line(f"{one.name}: {sentence}{reason}. {word_advice(one, locale)}")
         if len(one.cases) > _CASES_MOST:
-            yield f"{one.name}: and {len(one.cases) - _CASES_MOST} more."
+            yield f"{one.name}: the console shows further cases."

@@ -21,6 +21,7 @@ class ConditionKind(Answer):
     stops_heartbeat: bool = False
     is_listed: bool = Field(default=False, description="Today lists its tickets, credits or targets instead")
     has_own_alert: bool = Field(default=False, description="Staff get a more detailed alert instead")
+    has_own_email: bool = Field(default=False, description="Only chats are told: staff get another email")
 
 
 class ConditionCase(Answer):

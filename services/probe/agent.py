@@ -103,8 +103,9 @@ class Agent:
         self._is_watching = False
         self._connect_s = 20e-6
         self._warned: dict[tuple[str, str], int] = {}
-        self.expiring: dict[tuple[str, str], int] = {}
-        """When the certificates expire (ms) that are within their `certificate_days`, by target and check."""
+        self.expiring: dict[tuple[str, str], int | None] = {}
+        """When the certificates expire (ms) that are within their `certificate_days`, by target and check.
+        None until an HTTPS check has seen one."""
         self._network_gone = False
         self._stopping = asyncio.Event()
         self._idle = asyncio.Event()
@@ -127,6 +128,8 @@ class Agent:
         for key in before - self._checks:
             self._metrics.certificate_ends.remove(*key)
             self.expiring.pop(key, None)
+        new = (one for one in probes if one.key not in before and not one.prometheus)
+        self.expiring |= {one.key: None for one in new if one.config.kind == "https"}
         self._notices.forget(before - self._checks)
         self._schedule.restart(set(self._probes), self._clock.now_ms())
 
@@ -367,7 +370,7 @@ class Agent:
         self._metrics.certificate_ends.labels(probe.target, probe.check).set(ends_ms / 1_000)
         days = probe.config.certificate_days if isinstance(probe.config, Http) else 0
         now_ms = int(self._clock.now_ms())
-        if ends_ms - now_ms >= days * DAY or probe.key not in self._checks:
+        if ends_ms - now_ms >= days * DAY:
             self.expiring.pop(probe.key, None)
             return
         self.expiring[probe.key] = ends_ms

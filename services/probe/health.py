@@ -11,6 +11,7 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
+from garant.client.conditions import ConditionCase
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
@@ -71,10 +72,13 @@ def application(
 
     async def find_conditions() -> list[Finding]:
         update_metrics()
-        return [
-            ("target_certificate_expiring", describe_certificate(target, expires_at, wall_clock()))
-            for (target, _), expires_at in agent.expiring.items()
-        ]
+        now, found = wall_clock(), list[Finding]()
+        for (target, _), expires_at in agent.expiring.items():
+            # Until a certificate is seen after a restart, an earlier warning must not count as resolved.
+            unknown = ConditionCase(subject=target, is_pending=True)
+            case = describe_certificate(target, expires_at, now) if expires_at else unknown
+            found.append(("target_certificate_expiring", case))
+        return found
 
     async def read_metrics(request: Request) -> Response:
         if refusal := refuse_public(request.scope):

@@ -7,20 +7,22 @@ import os
 from collections.abc import Iterator
 from functools import partial
 
-from sqlalchemy import Connection, Engine, select
+from sqlalchemy import Connection, Engine, func, select
 
 from garant.client.conditions import ConditionCase
-from garant.time import HOUR, SECOND
+from garant.time import HOUR, MINUTE, SECOND
 from services.support import metrics
 from services.support.email.imap.mailbox import MailboxState
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
+from services.support.gauges import select_oldest_waiting
 from services.support.help_desks.organizations import count_unmatched
 from services.support.help_desks.polling import list_polls
 from services.support.inbox.watch_mailbox import mailbox_problems
 from services.support.installation.backups.review import BACKED_UP_AT, are_links_paused
-from services.support.notifications.recipients import list_alert_recipients
+from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
-from services.support.tables import backup_failures, counters, outgoing_emails, staff, tickets
+from services.support.tables import backup_failures, counters, messages, outgoing_emails, staff, tickets
+from services.support.tickets.worklist import read_undelivered
 from shared.conditions.declarations import Finding
 from shared.conditions.watch import ConditionWatch
 from shared.database import Clock, read_transaction
@@ -58,7 +60,7 @@ def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
             "backup_failed",
             ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=failure.at),
         )
-    # Beside a failure these two are no news, but they are not resolved either.
+    # While a failure is reported, the next two are only pending: they need no message, and have not ended.
     if backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:
         yield "backup_old", ConditionCase(value=backed_up_at / SECOND, is_pending=failure is not None)
     elif not backed_up_at and os.environ.get("GARANT_BACKUP_TARGET"):
@@ -77,14 +79,25 @@ def _find_in_email(
     per_day = settings.sending_limits().per_day
     if per_day and (held_back := count_over_budget(connection, per_day, now, TO_CUSTOMERS + TO_SUBSCRIBERS)):
         yield "emails_over_limit", ConditionCase(value=held_back)
-    c = outgoing_emails.c
-    latest = select(c.state).where(c.purpose == "alert", c.state != "waiting").order_by(c.created_at.desc())
-    states = [
-        connection.scalar(latest.where(c.recipient == address.lower()).limit(1))
-        for address in list_alert_recipients(connection, settings)
-    ]
-    if undelivered := sum(state in ("refused", "bounced") for state in states):
-        yield "alerts_undelivered", ConditionCase(value=undelivered, stage=undelivered)
+    # An email that the relay has put off says nothing of the others, so it does not stop the heartbeat.
+    oldest, is_deferred = (
+        select_oldest_waiting(settings.sending_limits()),
+        outgoing_emails.c.deferred_at.is_not(None),
+    )
+    is_from_person = (messages.c.state == "quarantined") & messages.c.automatic.is_(None)
+    for name, since, most_ms in (
+        ("emails_waiting", oldest.where(~is_deferred), 10 * MINUTE),
+        ("emails_deferred", oldest.where(is_deferred), HOUR),
+        ("emails_quarantined", select(func.min(messages.c.ingested_at)).where(is_from_person), 4 * HOUR),
+    ):
+        if (waited_ms := now - (connection.scalar(since) or now)) > most_ms:
+            yield name, ConditionCase(value=waited_ms / SECOND)
+    recipients = list_alert_recipients(connection, settings)
+    if failing := sum(not receives_alerts(connection, address, now) for address in recipients):
+        yield "alerts_undelivered", ConditionCase(value=failing, stage=failing)
+    undelivered = read_undelivered(connection, now)
+    if replies := [one for one in undelivered if one.purpose == "reply" and one.state != "waiting"]:
+        yield "replies_undelivered", ConditionCase(value=len(replies), stage=replies[0].created_at)
 
 
 def _find_in_tickets(connection: Connection, settings: SupportSettings, now: int) -> Iterator[Finding]:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import get_args
+from typing import Any, get_args
 
 from prometheus_client import Gauge
-from sqlalchemy import ColumnElement, Connection, Engine, func, select
+from sqlalchemy import ColumnElement, Connection, Engine, Select, func, select
 
 from garant.client.support.outbox import DeliveryState
 from garant.client.support.rejections import RejectionKind
@@ -58,12 +58,17 @@ def _count_emails(connection: Connection, now: Instant, limits: SendingLimits) -
     metrics.QUARANTINE_OLDEST.set(seconds_since(since, now))
     c = outgoing_emails.c
     _count_rows(connection, metrics.EMAILS, c.state, get_args(DeliveryState))
+    metrics.OLDEST_OUTGOING.set(seconds_since(connection.scalar(select_oldest_waiting(limits)), now))
+    _count_rows(connection, metrics.PENDING_NOTIFICATIONS, notifications.c.state, PENDING)
+
+
+def select_oldest_waiting(limits: SendingLimits) -> Select[Any]:
+    """The query for the time (ms) since which the oldest email has waited for the mail relay."""
+    c = outgoing_emails.c
     oldest = select(func.min(c.created_at)).where(c.state == "waiting")
     if limits != NO_LIMITS:  # bulk email that only waits for its turn must wake nobody
         oldest = oldest.where(c.purpose.not_in(BULK) | c.reason.is_not(None))
-    waiting_since = connection.execute(oldest).scalar_one()
-    metrics.OLDEST_OUTGOING.set(seconds_since(waiting_since, now))
-    _count_rows(connection, metrics.PENDING_NOTIFICATIONS, notifications.c.state, PENDING)
+    return oldest
 
 
 def _count_tickets(connection: Connection) -> None:

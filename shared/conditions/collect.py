@@ -15,7 +15,7 @@ from shared.conditions.declarations import group_findings, read_declarations
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 """Those that know all conditions between them: the status service passes on those of the agents."""
-UNWELL = ("unreachable", "not_ready")
+UNWELL = ("unreachable", "instances_unreachable", "not_ready")
 """The conditions of a service whose other conditions may be unknown."""
 _DECLARING = ("probe", *(one.name for one in SERVICES))
 """Others are only asked whether they are ready, so that no public process can put text into an alert."""
@@ -48,8 +48,10 @@ def _ask_service(name: str, url: str) -> list[ActiveCondition]:
         try:
             answers.append(_ask_instance(name, address))
         except (OSError, ValueError, LookupError, TypeError) as error:
-            problem = f"{url}: {error if isinstance(error, OSError) else 'the answer is not from Garant'}"
-    return [*chain.from_iterable(answers)] if answers else _describe("unreachable", name, problem)
+            problem = f"{address}: {error if isinstance(error, OSError) else 'the answer is not from Garant'}"
+    if problem:
+        answers.append(_describe("instances_unreachable" if answers else "unreachable", name, problem))
+    return [*chain.from_iterable(answers)]
 
 
 def _list_addresses(url: str) -> list[str]:

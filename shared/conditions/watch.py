@@ -18,6 +18,8 @@ from shared.security.proxies import refuse_public
 
 log = structlog.get_logger()
 
+_ALERTED_CASES_MOST = 100
+"""A wide outage has thousands of cases, which their own alert reports."""
 _CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
 """How long before a certificate's expiry staff are told again."""
 
@@ -77,7 +79,9 @@ class ConditionWatch:
                     if limit.labels.items() <= labels.items() and not limit.unless.items() & labels.items():
                         measured = self._measure(limit, sample.value, now_s)
                         found.append((measured if limit.below else -measured, measured, sample.value, labels))
-            for _, measured, value, labels in sorted(found, key=lambda one: one[0]):  # the worst first
+            found.sort(key=lambda one: one[0])  # the worst first
+            most = _ALERTED_CASES_MOST if self._declared[name].has_own_alert else None
+            for _, measured, value, labels in found[:most]:
                 if stage := limit.count_passed(measured):
                     subject, reason = labels.get(limit.each, ""), labels.get("reason", "")
                     yield name, ConditionCase(subject=subject, value=value, detail=reason, stage=stage)

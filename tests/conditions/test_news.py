@@ -7,17 +7,18 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 
 import pytest
+from sqlalchemy import update
 
 from garant.client.conditions import ConditionCase
 from garant.time import DAY, MINUTE
 from services.status.alerts.alert_store import list_alerts
-from services.status.conditions.finders import would_nobody_be_told
+from services.status.conditions.finders import find_in_alerts, would_nobody_be_told
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
 from services.status.conditions.store import record_round
 from services.status.settings import DATABASE, StatusSettings
 from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import add_webhook
-from services.status.tables import conditions, webhook_calls
+from services.status.tables import alerts, conditions, webhook_calls
 from services.support.settings import SupportSettings
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.database import write_transaction
@@ -145,7 +146,38 @@ def test_whether_anybody_would_be_told(rounds, tmp_path, settings, hook, is_sile
         desk.support_database("sqlite", tmp_path) as support,
         desk.serve_api(support, rounds.clock, SupportSettings(**settings)) as url,
     ):
-        assert would_nobody_be_told(rounds.engine, SupportClient(url, lambda: desk.TOKEN, "")) == is_silent
+        assert (
+            would_nobody_be_told(rounds.engine, SupportClient(url, lambda: desk.TOKEN, ""), rounds.clock())
+            == is_silent
+        )
+
+
+def find_stuck(rounds):
+    return [(name, one.detail) for name, one in find_in_alerts(rounds.engine, rounds.clock())]
+
+
+def test_a_dead_way_of_alerting_stays_a_condition_until_an_alert_gets_through(rounds):
+    def set_states(email, call):
+        with write_transaction(rounds.engine) as connection:
+            connection.execute(update(alerts).values(email=email, reason="answered 401"))
+            connection.execute(update(webhook_calls).values(state=call, reason="answered 500"))
+
+    add_hook(rounds.engine, "slack", ("target",))
+    rounds(3, DISK)
+    set_states("waiting", "waiting")
+    assert find_stuck(rounds) == []
+    rounds.clock.now += 16 * MINUTE
+    both = [("webhook_failing", "answered 500"), ("alerts_not_emailed", "answered 401")]
+    assert find_stuck(rounds) == both
+    set_states("given up", "given up")
+    assert find_stuck(rounds) == both
+    set_states("queued", "delivered")
+    assert find_stuck(rounds) == []
+
+
+def test_the_end_repeats_what_staff_were_told(rounds):
+    rounds(3, DISK)
+    assert rounds(1, case("disk_filling", is_pending=True)) + rounds(3) == [RESOLVED]
 
 
 def test_only_what_keeps_garant_from_measuring_or_alerting_stops_the_heartbeat():

@@ -143,7 +143,7 @@ class TestCollecting:
         monkeypatch.setattr(socket, "getaddrinfo", resolve_pods)
         with serve_api(service.api, "sla"):
             found = collect_conditions([("sla", SLA.url.replace("127.0.0.1", "pods"))])
-        assert [one.name for one in found] == ["not_ready"]
+        assert [one.name for one in found] == ["not_ready", "instances_unreachable"]
 
     def test_the_public_is_refused(self):
         with serve_api(Service("sla").api, "sla"):

@@ -32,7 +32,7 @@ class SetupResponse(Answer):
         default=0, description="How many emails to customers and subscribers wait because of that limit"
     )
     alert_recipients: list[str] | None = Field(
-        default=None, description="Who gets any alerts by email; empty if none can be sent"
+        default=None, description="Who gets alerts by email, without those whom they do not reach"
     )
 
 

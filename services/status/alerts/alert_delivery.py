@@ -32,7 +32,7 @@ _CHECK_EVERY_S = 2.0
 _AT_ONCE = 20
 _REASONS = {
     "no recipient": "invite somebody, or set GARANT_SUPPORT_ALERT_TO for the support service",
-    "off": "the support service's GARANT_SUPPORT_ALERT_KINDS leaves it out",
+    "off": "the support service's GARANT_SUPPORT_ALERT_KINDS leaves it out, or a deadline has its own email",
     "refused": "the support service cannot read it; run the same release of both services",
 }
 

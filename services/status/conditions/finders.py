@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from typing import Any
 
-from sqlalchemy import Engine, select
+from sqlalchemy import Connection, Engine, Row, func, select
 
 from garant.client.conditions import ConditionCase
 from garant.client.support.setup import GET_SETUP
 from garant.time import MINUTE, SECOND
 from services.status.history.projection import ProjectionState
-from services.status.tables import webhooks
+from services.status.tables import alerts, webhook_calls, webhooks
 from services.status.targets.latest_results import LatestResults
 from shared.calendar import local_date
 from shared.conditions.declarations import Finding
@@ -20,6 +21,8 @@ from shared.terms.holidays import find_last_holiday, need_more_holidays
 from shared.web.support_client import SupportAway, SupportClient
 
 _RESULTS_LATE_MS = 2 * MINUTE
+_DELIVERY_LATE_MS = 15 * MINUTE
+_NOT_TAKEN = ("waiting", "given up", "refused")
 _SUPPORT_TIMEOUT_S = 2.0
 
 
@@ -38,11 +41,41 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
             yield "holidays_ending", ConditionCase(value=last.year, stage=int(today.year > last.year))
 
 
-def would_nobody_be_told(engine: Engine, support: SupportClient) -> bool:
-    """Whether neither a chat nor an email would get an alert. Raises DBAPIError."""
-    c = webhooks.c
+def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
+    """The ways by which alerts do not get out. Each ends with a success, not when its alerts are given up.
+    Raises DBAPIError."""
     with read_transaction(engine) as connection:
-        if any(connection.scalars(select(c.alerts).where(c.format != "json", c.stopped.is_(None)))):
+        hooks = _check_webhooks(connection, now)
+        found = [
+            ("webhook_failing", ConditionCase(subject=one.hook, detail=why)) for one, why in hooks if why
+        ]
+        c = alerts.c
+        taken_at = connection.scalar(select(func.max(c.at)).where(c.email.not_in(_NOT_TAKEN))) or 0
+        stuck = select(c.reason).where(c.at > taken_at, c.at < now - _DELIVERY_LATE_MS).order_by(c.at)
+        if (reason := connection.scalar(stuck.limit(1))) is not None:
+            found.append(("alerts_not_emailed", ConditionCase(detail=reason)))
+    return found
+
+
+def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any], str]]:
+    """Yields each webhook that gets alerts, and why they do not reach it; "" if they do."""
+    c = webhook_calls.c
+    for hook in connection.execute(select(webhooks)).all():
+        if hook.alerts:
+            own = c.hook == hook.hook
+            delivered_at = connection.scalar(
+                select(func.max(c.created_at)).where(own, c.state == "delivered")
+            )
+            stuck = select(c.reason).where(
+                own, c.created_at > (delivered_at or 0), c.created_at < now - _DELIVERY_LATE_MS
+            )
+            yield hook, hook.stopped or connection.scalar(stuck.order_by(c.created_at).limit(1)) or ""
+
+
+def would_nobody_be_told(engine: Engine, support: SupportClient, now: int) -> bool:
+    """Whether neither a chat nor an email would get an alert. Raises DBAPIError."""
+    with read_transaction(engine) as connection:
+        if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False
     with suppress(SupportAway):  # that is a condition of its own, and alerts wait for it
         return support.get(GET_SETUP, _SUPPORT_TIMEOUT_S).alert_recipients == []

@@ -13,7 +13,7 @@ from sqlalchemy import Engine
 from garant.client import BILLING, SLA
 from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
 from services.status import metrics
-from services.status.conditions.finders import find_in_events, would_nobody_be_told
+from services.status.conditions.finders import find_in_alerts, find_in_events, would_nobody_be_told
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
 from services.status.conditions.store import record_round
 from services.status.history.projection import PageProjection
@@ -64,7 +64,7 @@ class ConditionRounds:
     async def make_round(self) -> None:
         """Raises DBAPIError."""
         services = [(SLA.name, SLA.url), (BILLING.name, BILLING.url), ("support", self._settings.support_url)]
-        # The console asks these services itself, and must not get an older answer of theirs from here.
+        # What is passed on is up to a round old, so it leaves out the services that the console asks itself.
         others = [one for one in self._settings.also_watched if one[0] not in dict(services)]
         services += [one for one in self._settings.also_watched if one not in others]
         self.watch.passed_on = await asyncio.to_thread(collect_conditions, others)
@@ -82,7 +82,7 @@ class ConditionRounds:
 
     def _tell(self, found: Sequence[ActiveCondition], zone: str) -> None:
         choice = self._settings.condition_alerts
-        has_readers = bool(found) and not would_nobody_be_told(self._engine, self._support)
+        has_readers = bool(found) and not self._is_unheard()
 
         def is_wanted(kind: ConditionKind) -> bool:
             return has_readers and (choice == "all" or (choice == "without-rule" and not kind.rules))
@@ -94,9 +94,13 @@ class ConditionRounds:
         if self._ready():
             return []  # without Kafka or the database, the answers would be wrong
         found = [*find_in_events(self._projection.state, self._results, self._clock())]
+        found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         is_chosen = self._settings.condition_alerts == "none"
-        if not is_chosen and await asyncio.to_thread(would_nobody_be_told, self._engine, self._support):
+        if not is_chosen and await asyncio.to_thread(self._is_unheard):
             found.append(("nobody_alerted", ConditionCase()))
         return found
+
+    def _is_unheard(self) -> bool:
+        return would_nobody_be_told(self._engine, self._support, self._clock())

@@ -19,12 +19,13 @@ _REMIND_AFTER_MS = {"urgent": 7 * DAY, "soon": 30 * DAY}
 
 class TrackedCase(BaseModel):
     """A case as it was last seen, in how many rounds it was `present`, and for how many it has been `absent`.
-    Staff last heard of it at `told_at` (ms), and the worst stage that they know is `told_stage`."""
+    `told` is what staff last heard of it, at `told_at` (ms). `told_stage` is the worst stage they know of."""
 
     case: ConditionCase
     present: int = 0
     absent: int = 0
-    told_at: int | None = None
+    told: ConditionCase | None = None
+    told_at: int = 0
     told_stage: int = 0
 
 
@@ -45,15 +46,15 @@ class TrackedCondition(BaseModel):
             if subject not in present and not any(service in unwell for service in one.case.services):
                 one.absent += 1
         over = [self.cases.pop(subject) for subject, one in [*self.cases.items()] if one.absent >= ROUNDS]
-        return [one.case for one in over if one.told_at is not None]
+        return [one.told for one in over if one.told]
 
     def take_news(self, now: int) -> list[ConditionCase]:
         """The cases that are new, have got worse, or are due for a reminder. They count as told at `now`."""
         news = []
         for one in self.cases.values():
-            is_due = one.told_at is None or abs(now - one.told_at) >= _REMIND_AFTER_MS[self.kind.urgency]
+            is_due = one.told is None or abs(now - one.told_at) >= _REMIND_AFTER_MS[self.kind.urgency]
             is_certain = one.present == ROUNDS and not one.absent and not one.case.is_pending
             if is_certain and (is_due or one.case.stage > one.told_stage):
-                one.told_at, one.told_stage = now, max(one.told_stage, one.case.stage)
+                one.told, one.told_at, one.told_stage = one.case, now, max(one.told_stage, one.case.stage)
                 news.append(one.case)
         return news

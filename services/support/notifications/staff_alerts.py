@@ -40,7 +40,8 @@ def queue_alert(
     connection: Connection, settings: SupportSettings, alert: StaffAlert, clock: Clock
 ) -> AlertReceipt:
     """Queue an email to each recipient in the caller's transaction, unless the outbox has it."""
-    if not alert.is_among(parse_kinds(settings.alert_kinds)):
+    has_own_email = isinstance(alert.about, ConditionChanged) and alert.about.condition.has_own_email
+    if has_own_email or not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
     settings = apply_profile(connection, settings)
     if isinstance(about := alert.about, IbanChanged):

@@ -6,6 +6,7 @@ import pytest
 from sqlalchemy import insert, update
 
 from garant.choices import Role
+from garant.time import HOUR
 from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff
@@ -50,7 +51,7 @@ def test_the_settings_replace_the_invited_people(engine):
 def read_conditions(http):
     """Those that come from the database: the metrics are shared with other tests."""
     found = http.get("/conditions").json()
-    names = ("backup_", "assignee_", "alerts_")
+    names = ("backup_", "assignee_", "alerts_", "emails_")
     return [
         (one["name"], case["subject"] or case["detail"])
         for one in found
@@ -59,15 +60,35 @@ def read_conditions(http):
     ]
 
 
-def test_an_address_that_refuses_alerts_is_a_condition_until_one_arrives(engine, http, clock):
+def send_alert(engine, http, clock, **outcome):
+    clock.now += 1
+    alert = {"alert": f"{clock.now:x}", "at": NOW, "zone": "UTC", "about": {"type": "test"}}
+    [email] = http.post("/staff-alerts", json=alert).json()["emails"]
+    with engine.begin() as connection:
+        connection.execute(update(outgoing_emails).filter_by(id=email).values(outcome))
+
+
+@pytest.mark.parametrize(("state", "doubt_ms"), [("refused", 0), ("bounced", HOUR)])
+def test_an_address_that_alerts_do_not_reach_is_a_condition_until_one_arrives(
+    engine, http, clock, state, doubt_ms
+):
     add_staff(engine, olga="operations")
-    for number, (state, found) in enumerate([("bounced", [("alerts_undelivered", "")]), ("accepted", [])]):
-        clock.now += 1
-        alert = {"alert": str(number), "at": NOW, "zone": "UTC", "about": {"type": "test"}}
-        [email] = http.post("/staff-alerts", json=alert).json()["emails"]
-        with engine.begin() as connection:
-            connection.execute(update(outgoing_emails).filter_by(id=email).values(state=state))
-        assert read_conditions(http) == found
+    send_alert(engine, http, clock, state=state)
+    assert read_conditions(http) == [("alerts_undelivered", "")]
+    send_alert(engine, http, clock, state="accepted")
+    assert bool(read_conditions(http)) == bool(doubt_ms)
+    clock.now += doubt_ms + 1
+    assert read_conditions(http) == []
+
+
+def test_only_a_relay_that_takes_nothing_counts_as_broken(engine, http, clock):
+    add_staff(engine, olga="operations")
+    send_alert(engine, http, clock, purpose="status-change", deferred_at=clock.now)
+    clock.now += 2 * HOUR
+    assert read_conditions(http) == [("emails_deferred", "")]
+    send_alert(engine, http, clock, state="waiting")
+    clock.now += HOUR
+    assert read_conditions(http) == [("emails_waiting", ""), ("emails_deferred", "")]
 
 
 @pytest.mark.parametrize(("method", "path"), [("POST", "/remove"), ("DELETE", "")])
@@ -82,7 +103,7 @@ def test_the_open_ticket_of_somebody_who_has_left_is_a_condition(engine, http, m
 
 def test_a_failed_backup_is_a_condition_until_one_succeeds(http, clock):
     http.post("/backups").raise_for_status()
-    clock.now += 37 * 3_600_000
+    clock.now += 37 * HOUR
     assert read_conditions(http) == [("backup_old", "")]
     for reason in ("The share is not mounted.", "The target is full."):
         http.post("/backups/failure", json={"reason": reason}).raise_for_status()

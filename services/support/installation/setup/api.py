@@ -9,7 +9,7 @@ from garant.client.support.setup import SetupResponse, SkippableStep
 from garant.email_address import domain_of
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
-from services.support.notifications.recipients import list_alert_recipients
+from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.tables import skipped_steps
@@ -31,7 +31,8 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             daily_limit = settings.sending_limits().per_day
             over_budget = count_over_budget(connection, daily_limit, clock(), TO_CUSTOMERS + TO_SUBSCRIBERS)
             sends_alerts = settings.smtp_host and parse_kinds(settings.alert_kinds)
-            recipients = [*list_alert_recipients(connection, settings)] if sends_alerts else []
+            chosen = list_alert_recipients(connection, settings) if sends_alerts else []
+            recipients = [one for one in chosen if receives_alerts(connection, one, clock())]
         return SetupResponse(
             address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
             sends=bool(settings.smtp_host),
