@@ -38,7 +38,7 @@ from services.billing.restore.database import restore_at_start
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.runtime.change_cache import ChangeCache
-from services.billing.runtime.clock_jumps import check_clock
+from services.billing.runtime.clock_jumps import check_clock, read_clock_jump
 from services.billing.runtime.rounds import run_round
 from services.billing.runtime.work_poller import WorkPoller
 from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
@@ -224,8 +224,8 @@ async def _issue_invoices(
         settings = rules.settings()
         await asyncio.to_thread(rules.refresh)
         await asyncio.to_thread(renew_summaries, engine, rules(), clock)
-        is_trusted = await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours)
-        issue, may_issue = may_issue and is_trusted and settings.issue_invoices, True
+        await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours)
+        issue, may_issue = may_issue and settings.issue_invoices, True
         await run_round(partial(issue_and_update_gauges, engine, rules(), clock, issue, cache=cache), beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
@@ -271,13 +271,16 @@ def issue_and_update_gauges(
     beat: Callable[[], None] = lambda: None,
     cache: ChangeCache[Backlog] | None = None,
 ) -> list[str]:
-    """Issues the invoices and credit notes that are due, unless `issue` is false, and updates the gauges of
-    the ledger. Returns the numbers. Calls `beat` before each document. `cache` is that of earlier rounds."""
+    """Issues the invoices and credit notes that are due, unless `issue` is false or the clock has jumped, and
+    updates the gauges of the ledger. Returns the numbers. Calls `beat` before each document. `cache` is that
+    of earlier rounds."""
     cache, now = cache or ChangeCache(), clock()
     with read_transaction(engine) as connection:
         backlog = read_backlog(connection, rules, now, cache)
         is_unconfirmed = is_restore_unconfirmed(connection)
-    if not is_unconfirmed:
+        has_jumped = read_clock_jump(connection, now, rules.clock_jump_hours)
+    issue = issue and not has_jumped
+    if not is_unconfirmed and not has_jumped:
         write_off_credits(engine, backlog.to_write_off, rules, clock, beat)
     numbers: list[str] = []
     blocked = to_approve = due = 0
