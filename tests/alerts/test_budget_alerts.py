@@ -147,7 +147,7 @@ def test_without_an_uptime_promise_the_customers_are_counted_and_have_no_budget(
     here = Installation(engine, published(replace(BUILT_IN, uptime=None, outage=None)), started())
     here.down()
     (alert,) = here.alerts(20 * 60)
-    assert words(alert).endswith("Customers affected: 1")
+    assert "Customers affected: 1\nWhat to do" in words(alert)
 
 
 def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(engine):

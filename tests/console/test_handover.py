@@ -78,4 +78,4 @@ def test_a_ticket_is_on_today_while_it_needs_its_assignee(inbox, tmp_path):
     MAX.post(f"{TICKET}/response", {"text": "Done."})
     assert group() is None
     MAX.post(f"{TICKET}/assignee", {"assignee": "gone"})
-    assert group() == "next"
+    assert group() == "now"  # as a condition: its assignee was removed

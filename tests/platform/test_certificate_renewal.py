@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import os
-import sqlite3
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -63,17 +62,12 @@ def test_a_service_reports_an_authority_that_was_not_renewed(secure: SecureKafka
         },
         **{"GARANT_KAFKA_BOOTSTRAP": secure.plain, "GARANT_KAFKA_PREFIX": "expiry-"},
         **{"GARANT_KAFKA_TARGET_PARTITIONS": "1", "GARANT_KAFKA_ACCOUNT_PARTITIONS": "1"},
-        "GARANT_SUPPORT_STAFF": "ops@vendor.example",
     }
 
     def get(path: str, **headers: str) -> str:
         with suppress(OSError):
             return send_request("GET", f"http://{HOST}:{port}{path}", None, headers).text
         return ""
-
-    def list_emails() -> list[tuple[str, str]]:
-        with closing(sqlite3.connect(tmp_path / "support.db")) as database:
-            return database.execute("SELECT purpose, recipient FROM outgoing_emails").fetchall()
 
     support = process_starter().start(["run", "support"], environment, log)
     try:
@@ -82,7 +76,7 @@ def test_a_service_reports_an_authority_that_was_not_renewed(secure: SecureKafka
         )
         assert "CA_FILE" not in get("/ready", Via="1.1 proxy")
         assert 'garant_certificate_expiring{certificate="GARANT_SUPPORT_IMAP_CA_FILE"} 1.0' in get("/metrics")
-        eventually(lambda: list_emails() == [("alert", "ops@vendor.example")])
+        assert '"subject":"GARANT_SUPPORT_IMAP_CA_FILE"' in get("/conditions")
         assert "certificate.expiring" in log.read_text()
     finally:
         support.kill()
