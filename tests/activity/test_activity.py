@@ -32,7 +32,7 @@ SIGN_IN = ("/sessions", "/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
     *("POST /statement-emails", "POST /credit-emails", "PUT /staff/{}"),
-    *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups"),
+    *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups", "POST /backups/failure"),
 }
 
 

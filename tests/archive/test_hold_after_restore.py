@@ -13,7 +13,9 @@ from garant.time import HOUR
 from services.billing.app import issue_and_update_gauges
 from services.billing.restore.invoices import confirm_restore
 from services.billing.settings import BillingSettings
-from shared.database import write_transaction
+from services.support.installation.backups.review import BACKED_UP_AT
+from services.support.tables import counters
+from shared.database import upsert, write_transaction
 from tests.activity import conftest
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit
 from tests.commands.helper import garant, refusal, run
@@ -116,13 +118,13 @@ def test_today_warns_of_a_missing_or_old_backup(engines, tmp_path, monkeypatch):
     sign_in(browser)
     assert "#backup" not in browser.get("/today").text
     monkeypatch.setenv("GARANT_BACKUP_TARGET", "/backups")
-    assert "No backup has succeeded" in browser.get("/today").text
+    assert "There is no backup yet" in browser.get("/today").text
     SUPPORT.call(REPORT_BACKUP)
     assert "Last backup" in browser.get("/system").text
-    for later, is_old in ((36 * HOUR, False), (1, True)):
-        clock.now += later
-        sign_in(browser)
-        assert ("over 36 hours" in browser.get("/today").text) == is_old
+    for age, is_old in ((36 * HOUR, False), (36 * HOUR + 1, True)):
+        with write_transaction(engines["support"]) as connection:
+            upsert(connection, counters, {"name": BACKED_UP_AT, "last": clock() - age})
+        assert ("no backup since" in browser.get("/today").text) == is_old
 
 
 @ON_BOTH
