@@ -56,10 +56,8 @@ def watch_conditions(
 def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
     backed_up_at = read_counter(connection, counters, BACKED_UP_AT)
     if failure := connection.execute(select(backup_failures)).first():
-        yield (
-            "backup_failed",
-            ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=failure.at),
-        )
+        case = ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=failure.at)
+        yield "backup_failed", case
     # While a failure is reported, the next two are only pending: they need no message, and have not ended.
     if backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:
         yield "backup_old", ConditionCase(value=backed_up_at / SECOND, is_pending=failure is not None)
@@ -80,10 +78,8 @@ def _find_in_email(
     if per_day and (held_back := count_over_budget(connection, per_day, now, TO_CUSTOMERS + TO_SUBSCRIBERS)):
         yield "emails_over_limit", ConditionCase(value=held_back)
     # An email that the relay has put off says nothing of the others, so it does not stop the heartbeat.
-    oldest, is_deferred = (
-        select_oldest_waiting(settings.sending_limits()),
-        outgoing_emails.c.deferred_at.is_not(None),
-    )
+    is_deferred = outgoing_emails.c.deferred_at.is_not(None)
+    oldest = select_oldest_waiting(settings.sending_limits())
     is_from_person = (messages.c.state == "quarantined") & messages.c.automatic.is_(None)
     for name, since, most_ms in (
         ("emails_waiting", oldest.where(~is_deferred), 10 * MINUTE),

@@ -43,10 +43,12 @@ def drop_pending(conditions: Iterable[ActiveCondition]) -> list[ActiveCondition]
 
 def _ask_service(name: str, url: str) -> list[ActiveCondition]:
     """Each instance knows only its own conditions, so a name with several addresses is asked at each."""
+    with ThreadPoolExecutor(_AT_ONCE) as threads:
+        asked = {address: threads.submit(_ask_instance, name, address) for address in _list_addresses(url)}
     answers, problem = [], ""
-    for address in _list_addresses(url):
+    for address, answer in asked.items():
         try:
-            answers.append(_ask_instance(name, address))
+            answers.append(answer.result())
         except (OSError, ValueError, LookupError, TypeError) as error:
             problem = f"{address}: {error if isinstance(error, OSError) else 'the answer is not from Garant'}"
     if problem:

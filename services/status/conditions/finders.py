@@ -27,7 +27,7 @@ _SUPPORT_TIMEOUT_S = 2.0
 
 
 def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> Iterator[Finding]:
-    """What the terms and the probe results show. It must run in the projection's thread."""
+    """Finds missing probe results and holidays that run out. It must run in the projection's thread."""
     intervals = [one.event.interval_s for one in state.configured.values()]
     if interval_s := min([*intervals, *(one.interval_s for one in state.declared.values())], default=0):
         latest = max(results.locations.values(), default=results.read_from)
@@ -42,8 +42,8 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
 
 
 def find_in_alerts(engine: Engine, now: int) -> list[Finding]:
-    """The ways by which alerts do not get out. Each ends with a success, not when its alerts are given up.
-    Raises DBAPIError."""
+    """Finds the webhooks that alerts do not reach, and whether support fails to accept them. Either lasts
+    until an alert gets through, even if the earlier ones were given up. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         hooks = _check_webhooks(connection, now)
         found = [

@@ -97,8 +97,7 @@ class ConditionRounds:
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
-        is_chosen = self._settings.condition_alerts == "none"
-        if not is_chosen and await asyncio.to_thread(self._is_unheard):
+        if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):
             found.append(("nobody_alerted", ConditionCase()))
         return found
 
