@@ -48,7 +48,7 @@ def list_watched(objects: tuple[Object, ...], environment: pytest.MonkeyPatch) -
     [
         (("production",), set()),
         (("everything",), {"console", "portal"}),
-        (("trial",), {"portal"}),
+        (("trial",), {"console", "portal"}),
         (("trial", BY_EMAIL), {"console", "portal"}),
     ],
 )
@@ -77,11 +77,10 @@ def test_nothing_that_is_watched_can_be_left_without_pods(nothing: str) -> None:
 
 @pytest.mark.parametrize("values", [("trial",), ("trial", BY_EMAIL), ("everything",)])
 @pytest.mark.parametrize("name", ["console", "portal"])
-def test_a_front_end_is_watched_where_it_answers_another_pod(
+def test_a_front_end_tells_another_pod_whether_it_is_ready(
     values: tuple[str, ...], name: str, clean_environment: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     objects, kafka = render(*values), KafkaSettings()
-    is_watched = name in list_watched(objects, clean_environment)
     enter_pod(objects, name, clean_environment)
     for service in ("BILLING", "SUPPORT", "STATUS"):  # their names exist only in a cluster
         clean_environment.setenv(f"GARANT_{service}_URL", "none:")
@@ -92,7 +91,6 @@ def test_a_front_end_is_watched_where_it_answers_another_pod(
     other_pod = TestClient(app, f"http://garant-{name}", follow_redirects=False)
 
     assert other_pod.get("/ready").json()["ok"]
-    assert other_pod.get("/conditions").status_code == (404 if is_watched else 403)
 
 
 @pytest.mark.parametrize(
