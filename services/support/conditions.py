@@ -82,7 +82,8 @@ def _find_in_email(
     oldest = select_oldest_waiting(settings.sending_limits())
     is_from_person = (messages.c.state == "quarantined") & messages.c.automatic.is_(None)
     for name, since, most_ms in (
-        ("emails_waiting", oldest.where(~is_deferred), 10 * MINUTE),
+        ("emails_waiting", oldest.where(~is_deferred, outgoing_emails.c.reason.is_not(None)), MINUTE),
+        ("emails_waiting", oldest.where(~is_deferred), 10 * MINUTE),  # even if the relay has not failed
         ("emails_deferred", oldest.where(is_deferred), HOUR),
         ("emails_quarantined", select(func.min(messages.c.ingested_at)).where(is_from_person), 4 * HOUR),
     ):

@@ -6,7 +6,7 @@ import pytest
 from sqlalchemy import insert, update
 
 from garant.choices import Role
-from garant.time import HOUR
+from garant.time import HOUR, MINUTE
 from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff
@@ -81,13 +81,16 @@ def test_an_address_that_alerts_do_not_reach_is_a_condition_until_one_arrives(
     assert read_conditions(http) == []
 
 
-def test_only_a_relay_that_takes_nothing_counts_as_broken(engine, http, clock):
+@pytest.mark.parametrize(("reason", "minutes"), [("connection refused", 1), (None, 10)])
+def test_only_a_relay_that_takes_nothing_counts_as_broken(engine, http, clock, reason, minutes):
     add_staff(engine, olga="operations")
     send_alert(engine, http, clock, purpose="status-change", deferred_at=clock.now)
     clock.now += 2 * HOUR
     assert read_conditions(http) == [("emails_deferred", "")]
-    send_alert(engine, http, clock, state="waiting")
-    clock.now += HOUR
+    send_alert(engine, http, clock, reason=reason)
+    clock.now += minutes * MINUTE
+    assert read_conditions(http) == [("emails_deferred", "")]
+    clock.now += 1
     assert read_conditions(http) == [("emails_waiting", ""), ("emails_deferred", "")]
 
 
