@@ -119,6 +119,6 @@ def follow_in_the_console(page, stripe):
     assert BILLING.get("/stripe/products")[0]["sla"]["has_sla"]
 
     page.goto("/today")
-    expect(page.get_by_role("link", name="1 subscription at Stripe can’t be mapped")).to_be_visible()
+    expect(page.get_by_role("link", name="Subscriptions at Stripe that can’t be mapped: 1")).to_be_visible()
     page.goto("/customers/subscriptions/sub_7/change")
     expect(page.locator("main")).to_contain_text(re.compile("Renamed AG.*This comes from Stripe", re.S))
