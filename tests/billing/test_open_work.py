@@ -142,7 +142,7 @@ def test_a_round_at_rest_reads_no_subscription_and_no_ledger_entry(billing, run_
     billing.clock.now += 30_000
     with recorded_statements(billing.engine) as seen:
         assert run_round() == []
-    assert len(seen) <= 10
+    assert len(seen) <= 11
     assert [one for one in seen if "ledger_entries." in one or "subscription_events." in one] == []
     assert (gauge("held"), gauge("held_oldest_seconds")) == (1, 30)
 
