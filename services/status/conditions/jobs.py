@@ -82,7 +82,9 @@ class ConditionRounds:
 
     def _tell(self, found: Sequence[ActiveCondition], zone: str) -> None:
         choice = self._settings.condition_alerts
-        has_readers = bool(found) and not self._is_unheard()
+        # Somebody who was invited during this round must not be told that nobody would be.
+        is_unheard = any(one.name == "nobody_alerted" for one in found)
+        has_readers = bool(found) and not is_unheard and not self._is_unheard()
 
         def is_wanted(kind: ConditionKind) -> bool:
             return has_readers and (choice == "all" or (choice == "without-rule" and not kind.rules))
