@@ -1,4 +1,4 @@
-"""Finds those conditions of `conditions.toml` that no metric shows."""
+"""Finds support's conditions in its database and mailbox. Others in `conditions.toml` come from metrics."""
 
 from __future__ import annotations
 

@@ -14,11 +14,12 @@ from garant.client.conditions import ActiveCondition, ConditionCase
 from shared.conditions.declarations import group_findings, read_declarations
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
-"""Those that know all conditions between them: the status service passes on those of the agents."""
+"""The services to ask for a complete list. The status service passes on the agents' conditions."""
 UNWELL = ("unreachable", "instances_unreachable", "not_ready")
-"""The conditions of a service whose other conditions may be unknown."""
+"""The conditions that mean that a service's own list may be incomplete."""
 _DECLARING = ("probe", *(one.name for one in SERVICES))
-"""Others are only asked whether they are ready, so that no public process can put text into an alert."""
+"""The processes that are asked for conditions. All others are only asked whether they are ready, so that no
+public process can put text into an alert."""
 _TIMEOUT_S = 5.0
 _AT_ONCE = 16
 

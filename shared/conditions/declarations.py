@@ -14,7 +14,7 @@ from garant.client.answer import ConfigDict
 from garant.client.conditions import ActiveCondition, ConditionCase, ConditionKind
 
 Finding = tuple[str, ConditionCase]
-"""A case, after the name of its condition."""
+"""The name of a condition, and one of its cases."""
 
 
 class MetricLimit(BaseModel, extra="forbid"):
@@ -55,7 +55,7 @@ def read_declarations(package: str = "shared.conditions") -> Mapping[str, Declar
 
 def group_findings(kinds: Mapping[str, ConditionKind], findings: Iterable[Finding]) -> list[ActiveCondition]:
     """The conditions of these cases, the urgent ones first. A case that several services report, such as a
-    disk that they share, appears once, as the service that rates it worst has it."""
+    disk that they share, appears once, with the worst of their values."""
     cases: dict[str, dict[str, ConditionCase]] = {}
     for name, case in findings:
         other = cases.setdefault(name, {}).get(case.subject, case)

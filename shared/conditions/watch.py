@@ -19,7 +19,7 @@ from shared.security.proxies import refuse_public
 log = structlog.get_logger()
 
 _ALERTED_CASES_MOST = 100
-"""A wide outage has thousands of cases, which their own alert reports."""
+"""The most cases listed for a condition that has its own alert. A wide outage would have thousands."""
 _CERTIFICATE_STAGES_MS = (7 * DAY, DAY, 0)
 """How long before a certificate's expiry staff are told again."""
 

@@ -12,9 +12,9 @@ from services.billing.transfers.payouts import sum_paid_by_hand
 
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector has: only a call of the API settles it."""
+_IS_TO_DEDUCT = and_(credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0)
 _REFERENCES = select(credit_transfers.c.credit, credit_transfers.c.reference).where(
-    credit_transfers.c.next_attempt_at.is_not(None),
-    credit_transfers.c.amount > 0,
+    _IS_TO_DEDUCT,
     credit_transfers.c.subscription.in_(bindparam("ids", expanding=True)),
 )
 
@@ -80,6 +80,13 @@ def count_problems(connection: Connection) -> int:
     c = credit_transfers.c
     query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
     return connection.execute(query).scalar_one()
+
+
+def count_to_deduct(connection: Connection) -> tuple[int, int]:
+    """How many credits the other system has still to deduct, and the number of the newest such transfer."""
+    query = select(func.count(), func.max(credit_transfers.c.number)).where(_IS_TO_DEDUCT)
+    count, newest = connection.execute(query).one()
+    return count, newest or 0
 
 
 def read_problem(connection: Connection, credit: str) -> str | None:

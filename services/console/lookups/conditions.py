@@ -14,7 +14,7 @@ from shared.conditions.wording import link_case, word_advice, word_case
 
 
 def read_conditions(now: int) -> list[ActiveCondition]:
-    """Those of all services, and the console's own certificates."""
+    """The conditions of all services, together with the console's own expiring certificates."""
     own = group_findings(read_declarations(), find_expiring_certificates(now))
     return drop_pending(collect_conditions(known=own))
 

@@ -1,6 +1,7 @@
-"""Decides, from one round of looking to the next, what staff are told of a condition.
+"""Decides when staff are told that a condition has begun, got worse or ended.
 
-It counts rounds instead of time, so that neither a restart nor a change of the clock begins or ends anything.
+A round is one collection of all conditions. Rounds are counted instead of time, so that neither a restart nor
+a change of the clock begins or ends anything.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Which of our own people get an email, unless the settings name them."""
+"""Chooses the staff who get alerts and ticket emails: those in the settings, or else the invited people."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from services.support.tables import outgoing_emails
 
 
 def list_invited(connection: Connection, role: Role | None) -> list[str]:
-    """The addresses of the invited people with `role`. If nobody has it, those of the admins, and without an
-    admin everybody's. Without a role: of everybody who is more than an auditor."""
+    """The addresses of the invited people with `role`. If nobody has it, the admins take their place, and
+    without an admin everybody does. With no `role`, it is everybody who is not just an auditor."""
     people = {one.email: set(one.roles or ()) for one in find_staff(connection, invited=True) if one.email}
     for wanted in ({role}, {Role.ADMIN}, set(Role)) if role else (set(Role) - {Role.AUDITOR}, set(Role)):
         if addresses := [address for address, roles in people.items() if roles & wanted]:
