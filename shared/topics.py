@@ -52,10 +52,20 @@ PROBE_RESULTS = Topic(
 )
 PROBE_TARGETS = Topic(
     "probe.targets",
-    "What agents probe beside the targets in their files. A record without a value removes the target.",
+    "The targets and locations that staff have added. A record without a value removes what its key names.",
     "target",
     Spread.ONE,
-    (events.TargetConfigured,),
+    (events.TargetConfigured, events.LocationConfigured),
+)
+LOCATION_KEY_PREFIX = "location/"
+"""The key of a location on `probe.targets` begins with it, which no target's id can."""
+PROBE_LOCATIONS = Topic(
+    "probe.locations",
+    "What the receiver has heard last from each location, and from each alert of another monitor.",
+    "location",
+    Spread.ONE,
+    (events.LocationHeard, events.MonitorReported),
+    compacted=True,
 )
 UPTIME_CHANGES = Topic(
     "uptime.changes",
@@ -198,6 +208,7 @@ SLA_STATE = Topic(
 TOPICS: tuple[Topic, ...] = (
     PROBE_RESULTS,
     PROBE_TARGETS,
+    PROBE_LOCATIONS,
     UPTIME_CHANGES,
     SUBSCRIPTION_EVENTS,
     TICKET_EVENTS,
@@ -226,6 +237,10 @@ that the keys of all its targets lead to."""
 
 def key_of(record: Any) -> bytes | None:
     """The key of an event on its topic, None if it has none. Raises KeyError for anything else."""
+    if isinstance(record, events.LocationConfigured):
+        return f"{LOCATION_KEY_PREFIX}{record.location}".encode()
+    if isinstance(record, events.MonitorReported):
+        return f"{record.location}/{record.alert}".encode()
     key = TOPIC_OF[type(record)].key
     if key is None or isinstance(record, HOLD_MANY_TARGETS):
         return None

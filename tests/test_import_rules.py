@@ -89,7 +89,16 @@ LAYERS = {
     "shared": (
         *("clock", "calendar", "topics", "settings", "locales", "security", "user_input"),
         *("runtime", "tracing", "conditions", "web", "kafka", "database", "service", "profile", "terms"),
-        *("targets", "figures", "alerts", "activity", "customer_import", "requests", "old_paths"),
+        *(
+            "targets",
+            "locations",
+            "figures",
+            "alerts",
+            "activity",
+            "customer_import",
+            "requests",
+            "old_paths",
+        ),
     ),
     "services/billing": (
         *("tables", "migrations", "metrics", "runtime"),
@@ -97,7 +106,7 @@ LAYERS = {
         "settings",  # it builds the rules, limits and choices of the subjects below
         *("imports", "restore", "stripe_sync", "statements"),
     ),
-    "services/probe": ("metrics", "checks", "configuration", "prometheus", "results"),
+    "services/probe": ("metrics", "checks", "configuration", "prometheus", "results", "remote", "receiver"),
     "services/support": (
         *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
         *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),

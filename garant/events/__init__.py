@@ -26,6 +26,14 @@ from garant.events.journal import (
     Source as Source,
     TargetEvent as TargetEvent,
 )
+from garant.events.locations import (
+    MAX_CHANGES as MAX_CHANGES,
+    LocationConfigured as LocationConfigured,
+    LocationEvent as LocationEvent,
+    LocationHeard as LocationHeard,
+    MonitorReported as MonitorReported,
+    ReportedChange as ReportedChange,
+)
 from garant.events.operations import (
     DowntimeCorrected as DowntimeCorrected,
     ImportBatch as ImportBatch,

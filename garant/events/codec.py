@@ -15,6 +15,8 @@ from garant.events import (
     EmittedEvent,
     Event,
     JournalEntry,
+    LocationConfigured,
+    LocationEvent,
     ProbeEvent,
     ReplayLine,
     Source,
@@ -90,6 +92,8 @@ _encoder = msgspec.json.Encoder(enc_hook=_encode_value)
 _event = msgspec.json.Decoder(Event, dec_hook=_decode_value)
 _probe_event = msgspec.json.Decoder(ProbeEvent, dec_hook=_decode_value)
 _target = msgspec.json.Decoder(TargetConfigured, dec_hook=_decode_value)
+_configuration = msgspec.json.Decoder(TargetConfigured | LocationConfigured, dec_hook=_decode_value)
+_location_event = msgspec.json.Decoder(LocationEvent, dec_hook=_decode_value)
 _emitted_event = msgspec.json.Decoder(EmittedEvent, dec_hook=_decode_value)
 _credit = msgspec.json.Decoder(Credit, dec_hook=_decode_value)
 _billing_event = msgspec.json.Decoder(BillingEvent, dec_hook=_decode_value)
@@ -124,8 +128,18 @@ def decode_probe_event(data: bytes | msgspec.Raw) -> ProbeEvent:
 
 
 def decode_target(data: bytes) -> TargetConfigured:
-    """Decodes an event of probe.targets. Raises Undecodable."""
+    """Decodes an event of probe.targets that is about a target. Raises Undecodable."""
     return _decode_record(_target, data)  # type: ignore[no-any-return]
+
+
+def decode_configuration(data: bytes) -> TargetConfigured | LocationConfigured:
+    """Decodes any event of probe.targets. Raises Undecodable."""
+    return _decode_record(_configuration, data)  # type: ignore[no-any-return]
+
+
+def decode_location_event(data: bytes) -> LocationEvent:
+    """Decodes an event of probe.locations. Raises Undecodable."""
+    return _decode_record(_location_event, data)  # type: ignore[no-any-return]
 
 
 def decode_emitted_event(data: bytes) -> EmittedEvent:

@@ -53,6 +53,8 @@ class StatusSettings(ServiceSettings):
     support_token: SecretStr = SecretStr("")
     console_url: str = ""
     """Where staff find the console, for the links in alerts to webhooks; empty: no links."""
+    receiver_url: str = ""
+    """Where agents and other monitors reach the receiver, with its path `/receiver`; empty: it is off."""
     gather_s: float = Field(default=5.0, ge=0)
     """How long a change waits for others before subscribers are notified of them together."""
     webhook_allow_http: bool = False
@@ -74,7 +76,9 @@ class StatusSettings(ServiceSettings):
     heartbeat_url: SecretStr = SecretStr("")
     """The URL of an outside monitor, which is called while probes, projections and email work."""
 
-    _check_addresses = field_validator("public_url", "url", "support_url", "console_url")(check_web_address)
+    _check_addresses = field_validator("public_url", "url", "support_url", "console_url", "receiver_url")(
+        check_web_address
+    )
 
     @field_validator("heartbeat_url")
     @classmethod

@@ -23,6 +23,7 @@ from shared.topics import (
     JOURNAL,
     MONTHS,
     NOTICES,
+    PROBE_LOCATIONS,
     PROBE_RESULTS,
     PROBE_TARGETS,
     QUOTA,
@@ -80,6 +81,12 @@ ACCESSES = (
         writes=(PROBE_RESULTS, UPTIME_CHANGES),
     ),
     Access(
+        "receiver",
+        "the receiver, for agents and other monitors that report over HTTPS",
+        reads=(PROBE_TARGETS, PROBE_LOCATIONS),
+        writes=(PROBE_RESULTS, PROBE_LOCATIONS),
+    ),
+    Access(
         "sla",
         "the projections and the journal",
         reads=(
@@ -114,7 +121,7 @@ ACCESSES = (
         "writing the status page, and what staff state about targets and terms",
         reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
         writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
-        watches=(SLA_STATE,),
+        watches=(SLA_STATE, PROBE_LOCATIONS),
     ),
     Access(
         "console",

@@ -5,20 +5,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import aclosing
 from pathlib import Path
 
 import msgspec
 import structlog
-from aiokafka import TopicPartition
 from msgspec.structs import replace
 
 from garant.events import Check, CheckOptions, TargetConfigured
-from garant.events.codec import Undecodable, decode_target, encode
+from garant.events.codec import Undecodable, decode_configuration, decode_target, encode
 from services.probe.checks.web.config import Http
 from services.probe.configuration.agents_file import Configuration, Target
-from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
-from shared.kafka.topic_reader import follow_partitions, list_partitions
+from shared.kafka.whole_topic import follow_whole_topic
+from shared.locations.monitors import MONITOR_CHECK
 from shared.security.private_files import write_atomically
 from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX, parse_check
@@ -56,7 +56,10 @@ def merge_targets(configuration: Configuration, configured: Iterable[TargetConfi
 
 
 def read_target(event: TargetConfigured) -> Target | None:
-    """The target as a file would have it; None where this version cannot probe it, which is logged."""
+    """The target as a file would have it; None where only other monitors watch it, and where this version
+    cannot probe it, which is logged."""
+    if event.checks[0].check == MONITOR_CHECK:
+        return None
     options = {one.check: one for one in event.options}
     try:
         values = {
@@ -124,23 +127,15 @@ class TargetReader:
         await self._reconnector.run(self._follow)
 
     async def _follow(self) -> None:
-        name = self._kafka.topic(PROBE_TARGETS)
-        partition = TopicPartition(name, 0)
-        async with follow_partitions(self._kafka, "garant-probe") as reader:
-            if not await list_partitions(reader.consumer, [name]):
-                raise TimeoutError(f"there is no topic {name} yet")
-            first = await reader.consumer.beginning_offsets([partition])
-            end = (await reader.consumer.end_offsets([partition]))[partition]
-            reader.assign(first)
-            self._reconnector.recovered()
-            known: dict[str, TargetConfigured] = {}
-            while True:
-                for record in await reader.fetch(LONG_WAIT_MS if self.is_read else 1_000):
-                    self._apply(
-                        known, record.key or b"", record.value or b"", is_trial_due=record.offset >= end
-                    )
-                is_current = reader.positions[partition] >= end
-                if is_current and (known != self.targets or not self.is_read):
+        known: dict[str, TargetConfigured] = {}
+        is_news = False
+        async with aclosing(follow_whole_topic(self._kafka, PROBE_TARGETS, "garant-probe")) as batches:
+            async for records in batches:
+                self._reconnector.recovered()
+                for record in records:
+                    self._apply(known, record.key or b"", record.value or b"", is_trial_due=is_news)
+                is_news = True
+                if known != self.targets or not self.is_read:
                     self.is_read = True
                     await self._replace(dict(known))
 
@@ -151,9 +146,11 @@ class TargetReader:
             known.pop(key.decode(errors="replace"), None)
             return
         try:
-            event = decode_target(value)
+            event = decode_configuration(value)
         except Undecodable as error:
             log.error("target.undecodable", reason=str(error))
+            return
+        if not isinstance(event, TargetConfigured):
             return
         if not event.trial:
             known[event.target] = event

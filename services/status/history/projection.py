@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from garant.events import (
     DowntimeCorrected,
     Event,
+    LocationConfigured,
     Source,
     TargetConfigured,
     TargetDeclared,
@@ -25,7 +26,7 @@ from garant.events import (
     TargetsObserved,
     TermsPublished,
 )
-from garant.events.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
+from garant.events.codec import Undecodable, decode_configuration, decode_entry_with_event, decode_event
 from garant.events.origin import origin_of, remember_origin
 from garant.time import plausible_instant
 from services.sla.projections.measures.timeline import NEVER, extend_observation
@@ -58,7 +59,7 @@ from services.status.terms.public_terms import public_terms
 from shared import calendar
 from shared.kafka.cloudevents import origin_scope
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
-from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
+from shared.topics import LOCATION_KEY_PREFIX, PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
 _FORGET_EVERY = 256
 """After so many states of a target the old ones are dropped: a long topic is read in bounded memory."""
@@ -105,6 +106,10 @@ class ProjectionState(Struct):
     scattered: set[str] = set()
     partial: bool = False
     former_names: dict[str, str] = {}
+    locations: dict[str, LocationConfigured] = {}
+    """The locations that staff have added."""
+    trusted: set[str] = set()
+    """The monitors whose outages need no confirmation, including those that were removed since."""
 
 
 class UnusableRecord(ValueError):
@@ -274,13 +279,18 @@ class PageProjection:
         return changed
 
     def _apply_configuration(self, key: bytes, data: bytes, timestamp_ms: int) -> bool:
-        """Applies a record of probe.targets; one without data removes the target `key`."""
+        """Applies a record of probe.targets; one without data removes what `key` names."""
         try:
-            event = decode_target(data) if data else None
+            event = decode_configuration(data) if data else None
         except Undecodable as error:
             raise UnusableRecord(str(error)) from None
-        if event is None:
-            removed = key.decode(errors="replace")
+        removed = key.decode(errors="replace")
+        if isinstance(event, LocationConfigured):
+            self.state.locations[event.location] = event
+            (self.state.trusted.add if event.trusted else self.state.trusted.discard)(event.location)
+        elif event is None and removed.startswith(LOCATION_KEY_PREFIX):
+            self.state.locations.pop(removed.removeprefix(LOCATION_KEY_PREFIX), None)
+        elif event is None:
             self.state.removed[removed] = timestamp_ms
             if last := self.state.configured.pop(removed, None):
                 self.state.former_names[removed] = last.event.name

@@ -1,0 +1,80 @@
+"""Keeps in memory what the receiver has heard from each location, as `probe.locations` has it."""
+
+from __future__ import annotations
+
+from contextlib import aclosing
+
+import structlog
+
+from garant.events import LocationConfigured, LocationEvent, LocationHeard, MonitorReported
+from garant.events.codec import Undecodable, decode_location_event
+from shared.kafka.reconnect import Reconnector
+from shared.kafka.whole_topic import follow_whole_topic
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_LOCATIONS
+
+log = structlog.get_logger()
+
+_RETRY_S = 2.0
+
+
+class HeardLocations:
+    """`is_read` says whether the topic has been read to its end, and `problem` why it cannot be read now.
+    What an earlier location of the same name has reported is left out."""
+
+    def __init__(self, kafka: KafkaSettings, client_id: str) -> None:
+        self._kafka, self._client_id = kafka, client_id
+        self._reconnector = Reconnector(kafka, _RETRY_S, lambda why: log.warning("heard.away", reason=why))
+        self._calls: dict[str, LocationHeard] = {}
+        self._alerts: dict[str, dict[str, MonitorReported]] = {}
+        self.is_read = False
+
+    @property
+    def problem(self) -> str:
+        return self._reconnector.problem
+
+    def last_call(self, location: LocationConfigured) -> LocationHeard | None:
+        """When the location called last; None if it never has."""
+        heard = self._calls.get(location.location)
+        return heard if heard and _time_of(heard) >= location.added_at else None
+
+    def alerts(self, location: LocationConfigured) -> dict[str, MonitorReported]:
+        """A monitor's alerts, by their ids."""
+        known = self._alerts.get(location.location, {})
+        return {alert: one for alert, one in known.items() if _time_of(one) >= location.added_at}
+
+    def apply(self, event: LocationEvent) -> None:
+        """Keeps an event, unless a later one is known: the receiver applies its own before it reads them."""
+        if isinstance(event, LocationHeard):
+            self._calls[event.location] = max(event, self._calls.get(event.location, event), key=_time_of)
+        else:
+            alerts = self._alerts.setdefault(event.location, {})
+            alerts[event.alert] = max(event, alerts.get(event.alert, event), key=_time_of)
+
+    def forget(self, location: str, alert: str) -> None:
+        """Forgets one of a monitor's alerts."""
+        self._alerts.get(location, {}).pop(alert, None)
+
+    async def run(self) -> None:
+        """Follows the topic until it is cancelled. While Kafka is away, everything stays as it is."""
+        await self._reconnector.run(self._follow)
+
+    async def _follow(self) -> None:
+        async with aclosing(follow_whole_topic(self._kafka, PROBE_LOCATIONS, self._client_id)) as batches:
+            async for records in batches:
+                for record in records:
+                    try:
+                        if record.value:
+                            self.apply(decode_location_event(record.value))
+                        else:
+                            self.forget(*(record.key or b"").decode(errors="replace").partition("/")[::2])
+                    except Undecodable as error:
+                        log.error("heard.undecodable", reason=str(error))
+                self.is_read = True
+                self._reconnector.recovered()
+
+
+def _time_of(event: LocationEvent) -> int:
+    if isinstance(event, LocationHeard):
+        return max(event.at or 0, event.problem_at or 0)
+    return max(one.received_at for one in event.changes)

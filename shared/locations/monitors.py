@@ -1,0 +1,133 @@
+"""The rules for what another monitor reports: which state holds, which target it is about, how the monitor
+votes, and which of its reports came too late for a vote. Times are in ms."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from hashlib import sha256
+from typing import Literal, NamedTuple
+
+from garant.events import (
+    MAX_CHANGES,
+    LocationConfigured,
+    LocationHeard,
+    MonitorReported,
+    ProbeOutcome,
+    ReportedChange,
+    TargetConfigured,
+)
+from garant.time import MINUTE, SECOND, Instant
+
+MONITOR_CHECK = "monitor"
+"""The only check of a target that has none of Garant's own. No agent runs it."""
+REPORTED_BY = "reported by "
+"""The error of a monitor's vote for down begins with this, and ends with the monitor's product name."""
+NEVER_CALLED, NO_SIGN_OF_LIFE = "monitor: has not called yet", "monitor: no sign of life"
+NO_OUTAGE_REPORTED = "monitor: reports no outage"
+"""The errors of a monitor's unknown votes."""
+LATE_MS = MINUTE
+"""A report that arrives this long after its change is worth a correction."""
+_REPEATED_WITHIN_MS = 10 * MINUTE
+
+ReportedState = Literal["up", "down"]
+
+
+class Report(NamedTuple):
+    """One change in a monitor's call. `at` is None where the call has no time. `alert` tells apart several
+    alerts about one name. A reminder repeats a state instead of announcing a change."""
+
+    name: str
+    state: ReportedState
+    at: int | None = None
+    alert: str = ""
+    is_reminder: bool = False
+
+    @property
+    def alert_id(self) -> str:
+        """The `alert` of its `MonitorReported`."""
+        return sha256(f"{self.name}\n{self.alert}".encode()).hexdigest()[:24]
+
+
+def add_report(before: MonitorReported | None, location: str, report: Report, now: int) -> MonitorReported:
+    """The alert after a report that arrived `now`; `before` itself if the report only repeats something.
+    Changes are ordered by their own time, so an older one never overrides a newer one."""
+    change = ReportedChange(Instant(now if report.at is None else report.at), report.state, Instant(now))
+    if before is not None and _is_repeated(before.changes, report, now):
+        return before
+    changes = sorted((*(before.changes if before else ()), change), key=lambda one: one.at)
+    return MonitorReported(location, report.alert_id, report.name, tuple(changes[-MAX_CHANGES:]))
+
+
+def _is_repeated(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
+    if report.at is None:
+        last = changes[-1]
+        is_news = report.state == "up" and now - last.received_at > _REPEATED_WITHIN_MS
+        return last.state == report.state and (report.is_reminder or not is_news)
+    earlier = [one for one in changes if one.at <= report.at]
+    if report.is_reminder and earlier and earlier[-1].state == report.state:
+        return True
+    return any((one.at, one.state) == (report.at, report.state) for one in changes)
+
+
+def is_down(alert: MonitorReported, location: LocationConfigured) -> bool:
+    """Whether the alert's last change is an outage that staff have not declared to be over since."""
+    last = alert.changes[-1]
+    return last.state == "down" and last.received_at > location.cleared.get(alert.name, 0)
+
+
+def match_names(
+    names: Iterable[str], location: LocationConfigured, targets: Mapping[str, TargetConfigured]
+) -> dict[str, str]:
+    """The target of each name that has one: the one that staff chose, or else the one with that id or name,
+    whatever the case. `targets` are those that are assigned to the location, by id."""
+    known = {one.name.casefold(): target for target, one in targets.items()}
+    known |= {target.casefold(): target for target in targets}
+    chosen = {name: target for name, target in location.names.items() if target in targets}
+    found = ((name, chosen.get(name) or known.get(name.casefold())) for name in names)
+    return {name: target for name, target in found if target}
+
+
+def explain_silence(location: LocationConfigured, heard: LocationHeard | None, now: int) -> str | None:
+    """Why a monitor's votes are unknown; None while it counts as alive."""
+    if heard is None or heard.at is None:
+        return NEVER_CALLED
+    limit_s = location.silent_after_s
+    return NO_SIGN_OF_LIFE if limit_s is not None and now - heard.at > limit_s * SECOND else None
+
+
+def vote(
+    location: LocationConfigured, product: str, silence: str | None, *, has_outage: bool, has_agents: bool
+) -> tuple[ProbeOutcome, str | None]:
+    """A monitor's vote on a target, and its error. Without a sign of life nobody can tell a quiet monitor
+    from a dead one, so its "up" must not outvote agents."""
+    if silence is not None:
+        return "unknown", silence
+    if has_outage:
+        return "down", REPORTED_BY + product
+    return ("unknown", NO_OUTAGE_REPORTED) if has_agents and location.silent_after_s is None else ("up", None)
+
+
+class MissedSpan(NamedTuple):
+    """A time in which a monitor saw `state`, but did not vote so. `starts_at` is None where the call about
+    its beginning was lost. `id` stays the same while later reports shorten the span."""
+
+    id: str
+    state: ReportedState
+    starts_at: int | None
+    ends_at: int
+
+
+def find_missed_spans(alert: MonitorReported, added_at: int, interval_ms: int) -> Iterator[MissedSpan]:
+    """The spans that calls came too late for, and those that lost calls were about. `added_at` is when the
+    location was added, and `interval_ms` the target's interval."""
+    for number, change in enumerate(alert.changes):
+        before, after = alert.changes[:number][-1:], alert.changes[number + 1 : number + 2]
+        # A new location counts as up. After that many changes, the one before may have been forgotten.
+        first = "up" if len(alert.changes) < MAX_CHANGES and change.at > added_at else None
+        if change.state == (before[0].state if before else first):
+            lost: ReportedState = "down" if change.state == "up" else "up"
+            yield MissedSpan(f"{alert.alert}-{change.at}-lost", lost, None, change.at)
+        first_vote = (change.received_at // interval_ms + 1) * interval_ms
+        ends_at = min([first_vote, *(one.at for one in after)])
+        if change.received_at - change.at >= LATE_MS and ends_at > change.at:
+            yield MissedSpan(f"{alert.alert}-{change.at}-{change.state}", change.state, change.at, ends_at)

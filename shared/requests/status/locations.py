@@ -1,0 +1,37 @@
+"""The requests that add and change the locations that report over HTTPS."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from shared.requests.request_body import RequestBody
+from shared.targets.checks import TARGET
+
+_Name = Annotated[str, Field(min_length=1, max_length=200)]
+_SilentAfter = Annotated[
+    int | None,
+    Field(ge=1, le=10_080, description="For a monitor that sends a sign of life; null: it sends none"),
+]
+
+
+class NewLocation(RequestBody):
+    location: str = Field(pattern=f"^{TARGET}$")
+    monitor: str | None = Field(default=None, description="The format of another monitor; null: an agent")
+    trusted: bool = Field(default=False, description="Whether a monitor's outages need no confirmation")
+    silent_after_minutes: _SilentAfter = None
+    targets: list[_Name] = Field(default=[], description="The targets to assign to it")
+
+
+class LocationChange(RequestBody):
+    """What is left out stays as it is."""
+
+    trusted: bool = False
+    silent_after_minutes: _SilentAfter = None
+    targets: list[_Name] = Field(default=[], description="All the targets that are assigned to it")
+    names: dict[_Name, _Name | None] = Field(
+        default={}, description="The target for a monitor's name, which is assigned, too; null undoes that"
+    )
+    clear: list[_Name] = Field(default=[], description="Names whose outage is over, although no call said so")
+    dismiss: list[_Name] = Field(default=[], description="The ids of suggested corrections that are unwanted")
