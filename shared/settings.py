@@ -148,6 +148,8 @@ def _check_token_url(url: str) -> str:
 
 KAFKA_DEFAULTS_NAME = "kafka.env"
 """A file in GARANT_HOME with Kafka's settings that belong to the data there. The environment overrides it."""
+RECEIVER_MARKER = "run.receiver"
+"""A file in GARANT_HOME, which the status service keeps while there are locations that need the receiver."""
 LOCAL_KAFKA_USER, LOCAL_KAFKA_PASSWORD = "garant", "kafka/password"
 """The login at the Kafka of `garant up`. The password is a file in GARANT_HOME, if that Kafka wants one."""
 _OAUTH_ENDPOINT = ("oauth_token_url", "oauth_scope", "oauth_ca_file")

@@ -29,7 +29,8 @@ class Spread(Enum):
 
 class Topic(Struct, frozen=True):
     """A topic. `kept_ms` is how long records are kept (None: for ever); of a `compacted` topic only the last
-    record of each key is kept. With `append_time` the broker sets the time of records, not the client."""
+    record of each key is kept. With `append_time` the broker sets the time of records, not the client.
+    An installation without the receiver works without an `optional` topic."""
 
     name: str
     what: str
@@ -39,6 +40,7 @@ class Topic(Struct, frozen=True):
     kept_ms: int | None = None
     compacted: bool = False
     append_time: bool = False
+    optional: bool = False
 
 
 PROBE_RESULTS = Topic(
@@ -66,6 +68,7 @@ PROBE_LOCATIONS = Topic(
     Spread.ONE,
     (events.LocationHeard, events.MonitorReported),
     compacted=True,
+    optional=True,
 )
 UPTIME_CHANGES = Topic(
     "uptime.changes",

@@ -22,7 +22,7 @@ from tests.waiting import NO_QUIET_PERIOD, WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 PORTS = (
-    *("SLA", "BILLING", "SUPPORT", "STATUS", "STATUS_API", "CONSOLE", "PORTAL", "BROKER"),
+    *("SLA", "BILLING", "SUPPORT", "STATUS", "STATUS_API", "CONSOLE", "PORTAL", "RECEIVER", "BROKER"),
     *("DEMO_HTTP", "DEMO_TCP", "DEMO_SMTP", "DEMO_IMAP", "PROBE"),
 )
 

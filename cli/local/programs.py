@@ -13,6 +13,7 @@ from zlib import crc32
 
 import click
 import yaml
+from msgspec.structs import replace
 from rich.console import Console
 
 from cli.local.demo.settings import DemoSettings
@@ -35,7 +36,7 @@ from services.probe.configuration.agents_file import load
 from services.status.public.settings import PublicSettings
 from services.status.site.config import load as load_page
 from shared.security.tokens import service_token
-from shared.settings import KafkaSettings
+from shared.settings import RECEIVER_MARKER, KafkaSettings
 from shared.user_input.last_good import last_good
 from shared.user_input.yaml_text import ConfigurationInvalid
 
@@ -113,9 +114,11 @@ def garant_programs(
         pages = {settings.origin_port: "GARANT_STATUS_ORIGIN_PORT"}
     others = [("probe", port) for port in agents]
     others += [("console", settings.console_port), ("portal", settings.portal_port)]
+    others.append(("receiver", settings.receiver_port))
     if settings.public_apart:
         others.append(("status-page", PublicSettings().health_port))
     watched = {"GARANT_STATUS_ALSO_WATCH": ",".join(f"{name}=http://{HOST}:{port}" for name, port in others)}
+    receiver = replace(_service("receiver", settings.receiver_port), after=home / RECEIVER_MARKER)
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
         _service("sla", settings.sla_port, sla),
@@ -129,7 +132,7 @@ def garant_programs(
             _unless_set(_status_environment(home, settings, empty=empty) | watched),
         ),
         _service("console", settings.console_port, console),
-        *([] if settings.public_apart else [_service("portal", settings.portal_port)]),
+        *([] if settings.public_apart else [_service("portal", settings.portal_port), receiver]),
         Program(
             "probe",
             ("garant", "run", "probe", "--config", str(probes), "--port", str(settings.probe_port), *where),
@@ -208,7 +211,11 @@ def _mail_environment(home: Path, demo: DemoSettings) -> dict[str, str]:
 
 
 def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> dict[str, str]:
+    # Only a proxy serves the page over HTTPS, and that proxy also passes /receiver on.
+    public = os.environ.get("GARANT_STATUS_PUBLIC_URL", "").rstrip("/")
+    receiver = public if public.startswith("https://") else f"http://{HOST}:{settings.receiver_port}"
     env = {
+        "GARANT_STATUS_RECEIVER_URL": f"{receiver}/receiver",
         "GARANT_STATUS_SUPPORT_URL": f"http://{HOST}:{settings.support_port}",
         "GARANT_STATUS_PUBLIC_URL": f"http://{HOST}:{settings.status_port}",
         "GARANT_STATUS_CONSOLE_URL": os.environ.get("GARANT_SUPPORT_CONSOLE_URL")

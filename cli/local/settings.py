@@ -37,8 +37,10 @@ class LocalSettings(ImageSettings):
     """The public status page."""
     status_api_port: int = Field(default=28088, ge=1, le=65_535)
     """The API with which staff write on the status page."""
+    receiver_port: int = Field(default=28079, ge=1, le=65_535)
+    """The receiver, to which agents and other monitors report."""
     public_apart: bool = False
-    """Leaves out the portal and the status page's public process, so that another user can run them."""
+    """Leaves out the portal, the receiver and the status page's public process, for other users to run."""
     services_apart: bool = False
     """Gives each service of an empty installation a process of its own, as the demonstration does."""
     status_origin_port: int | None = Field(default=None, ge=1, le=65_535)

@@ -32,7 +32,8 @@ _SHARED_LOG = "services.log"
 class Program(Struct, frozen=True):
     """A program and its `command`, which begins with "garant" for one of ours. `ports` are those that it
     listens on, with the variable that changes each. It is ready when `ready_url` answers 200; without one,
-    when its ports accept connections. One that runs `once` is not started again."""
+    when its ports accept connections. One that runs `once` is not started again. One with an `after` file is
+    started once that file exists; nothing waits for it, and it fails alone if its port is taken."""
 
     name: str
     command: tuple[str, ...]
@@ -40,6 +41,7 @@ class Program(Struct, frozen=True):
     ready_url: str | None = None
     env: Mapping[str, str] = {}
     once: bool = False
+    after: Path | None = None
 
 
 class SupervisedProgram:
@@ -110,25 +112,30 @@ class Supervisor:
         self._logs = home / "logs"
         self._console = console
         self._all: list[SupervisedProgram] = []
+        self._later: dict[Path, SupervisedProgram] = {}
         make_private_folder(self._logs)
 
     def start(self, programs: list[Program], env: Mapping[str, str], together: Collection[str] = ()) -> None:
         """Starts programs, and adds `env` to the environment of each. Those named in `together` share a
         process. Raises PortTaken before any is started."""
         for program in programs:
-            for port, variable in program.ports.items():
+            for port, variable in () if program.after else program.ports.items():
                 check_port(HOST, port, variable)
         new = [SupervisedProgram(program, env, self._logs / f"{program.name}.log") for program in programs]
         sharing = [one for one in new if one.program.name in together]
         for supervised in new:
             supervised.sharing = sharing if supervised in sharing else []
-            self._all.append(supervised)
-            supervised.start()
+            if supervised.program.after:
+                self._later[supervised.program.after] = supervised
+            else:
+                self._all.append(supervised)
+                supervised.start()
 
     def supervise(self) -> bool:
         """Restarts programs that have ended, after a pause that doubles with each crash, and updates their
         states. Returns whether anything changed."""
         before = self.components()
+        self._all += [self._later.pop(file) for file in list(self._later) if file.exists()]
         for log in (self._logs / _SHARED_LOG, *(one.log for one in self._all)):
             _rotate(log)
         for one in list(self._all):
@@ -152,7 +159,7 @@ class Supervisor:
 
     def waiting(self) -> list[str]:
         """The names of the programs that are not ready."""
-        return [one.program.name for one in self._all if one.state != "ready"]
+        return [one.program.name for one in self._all if one.state != "ready" and not one.program.after]
 
     def components(self) -> tuple[Component, ...]:
         """Returns the current state of every program."""

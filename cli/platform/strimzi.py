@@ -44,6 +44,7 @@ class ClientQuota(Struct, frozen=True):
 QUOTAS = {
     "probe": ClientQuota(8, 1, 100),
     "requests": ClientQuota(8, 1, 100),
+    "receiver": ClientQuota(8, 8, 100),
     "sla": ClientQuota(64, 128, 300),  # without a snapshot it reads its topics from the beginning
     "billing": ClientQuota(8, 32, 100),
     "support": ClientQuota(8, 32, 100),

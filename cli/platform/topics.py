@@ -24,6 +24,7 @@ from shared.kafka.permissions import permission_missing
 from shared.kafka.security import SECURITY_GUIDE, identity
 from shared.kafka.topic_admin import (
     BrokerLayout,
+    TopicsMissing,
     change_topic_settings,
     create_topics,
     describe_layout,
@@ -131,7 +132,14 @@ def prepare_plan(settings: KafkaSettings) -> TopicPlan:
     plan = plan_topics(settings, layout, _describe_settings(settings, list(layout.topics)))
     if plan.refusals:
         raise PlanRefused("\n".join([*plan.refusals, "Nothing was changed."]))
-    _create_topics(settings, plan.create, only_check=True)
+    try:
+        _create_topics(settings, plan.create, only_check=True)
+    except TopicsMissing as error:
+        if not all(topic.optional for topic in plan.create):
+            raise
+        # The admin of an earlier release has no permission for it, and the upgrade must not fail for that.
+        click.echo(f"warning: {error} Until then only the receiver cannot run.")
+        return structs.replace(plan, create=())
     return plan
 
 

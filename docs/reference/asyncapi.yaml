@@ -37,11 +37,13 @@ channels:
         bindingVersion: 0.5.0
   probe.targets:
     address: probe.targets
-    description: 'What agents probe beside the targets in their files. A record without a value removes the target.
-      Key: target; one partition. Kept for ever.'
+    description: 'The targets and locations that staff have added. A record without a value removes what its key
+      names. Key: target; one partition. Kept for ever.'
     messages:
       TargetConfigured:
         $ref: '#/components/messages/TargetConfigured'
+      LocationConfigured:
+        $ref: '#/components/messages/LocationConfigured'
     bindings:
       kafka:
         topic: probe.targets
@@ -49,6 +51,26 @@ channels:
         topicConfiguration:
           cleanup.policy:
           - delete
+          retention.ms: -1
+          retention.bytes: -1
+          max.message.bytes: 8388608
+        bindingVersion: 0.5.0
+  probe.locations:
+    address: probe.locations
+    description: 'What the receiver has heard last from each location, and from each alert of another monitor. Key:
+      location; one partition. Kept by compaction: the last record of each key.'
+    messages:
+      LocationHeard:
+        $ref: '#/components/messages/LocationHeard'
+      MonitorReported:
+        $ref: '#/components/messages/MonitorReported'
+    bindings:
+      kafka:
+        topic: probe.locations
+        partitions: 1
+        topicConfiguration:
+          cleanup.policy:
+          - compact
           retention.ms: -1
           retention.bytes: -1
           max.message.bytes: 8388608
@@ -429,6 +451,34 @@ operations:
     summary: requests (an agent that also counts requests) writes uptime.changes
     tags:
     - name: requests
+  receiver.receive.probe.targets:
+    action: receive
+    channel:
+      $ref: '#/channels/probe.targets'
+    summary: receiver (the receiver, for agents and other monitors that report over HTTPS) reads probe.targets
+    tags:
+    - name: receiver
+  receiver.receive.probe.locations:
+    action: receive
+    channel:
+      $ref: '#/channels/probe.locations'
+    summary: receiver (the receiver, for agents and other monitors that report over HTTPS) reads probe.locations
+    tags:
+    - name: receiver
+  receiver.send.probe.results:
+    action: send
+    channel:
+      $ref: '#/channels/probe.results'
+    summary: receiver (the receiver, for agents and other monitors that report over HTTPS) writes probe.results
+    tags:
+    - name: receiver
+  receiver.send.probe.locations:
+    action: send
+    channel:
+      $ref: '#/channels/probe.locations'
+    summary: receiver (the receiver, for agents and other monitors that report over HTTPS) writes probe.locations
+    tags:
+    - name: receiver
   sla.receive.probe.results:
     action: receive
     channel:
@@ -892,6 +942,13 @@ operations:
     summary: status (writing the status page, and what staff state about targets and terms) reads sla.projection.state
     tags:
     - name: status
+  status.receive.probe.locations:
+    action: receive
+    channel:
+      $ref: '#/channels/probe.locations'
+    summary: status (writing the status page, and what staff state about targets and terms) reads probe.locations
+    tags:
+    - name: status
   status.send.probe.targets:
     action: send
     channel:
@@ -1144,6 +1201,57 @@ components:
           key:
             type: string
             description: the record's target
+          bindingVersion: 0.5.0
+    LocationConfigured:
+      name: LocationConfigured
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.LocationConfigured
+      payload:
+        $ref: '#/components/schemas/LocationConfigured'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's target
+          bindingVersion: 0.5.0
+    LocationHeard:
+      name: LocationHeard
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.LocationHeard
+      payload:
+        $ref: '#/components/schemas/LocationHeard'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's location
+          bindingVersion: 0.5.0
+    MonitorReported:
+      name: MonitorReported
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.MonitorReported
+      payload:
+        $ref: '#/components/schemas/MonitorReported'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's location
           bindingVersion: 0.5.0
     TargetStateChanged:
       name: TargetStateChanged
@@ -2960,6 +3068,125 @@ components:
           default: null
       required: []
       additionalProperties: false
+    LocationConfigured:
+      title: LocationConfigured
+      description: 'A location that staff have added: an agent, or another monitor if `monitor` names its format.
+        A `trusted` monitor''s outages need no confirmation. A monitor without `silent_after_s` cannot send a sign
+        of life. `names` has the target for each name that the monitor uses, and `cleared` when staff declared the
+        outage of a name to be over. `dismissed` are the suggested corrections that staff do not want.'
+      type: object
+      properties:
+        type:
+          enum:
+          - LocationConfigured
+        location:
+          type: string
+          maxLength: 200
+          minLength: 1
+        token_sha256:
+          type: string
+          maxLength: 200
+          minLength: 1
+        added_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        author:
+          type: string
+          maxLength: 1000
+        monitor:
+          anyOf:
+          - type: string
+            maxLength: 200
+            minLength: 1
+          - type: 'null'
+          default: null
+        trusted:
+          type: boolean
+          default: false
+        silent_after_s:
+          anyOf:
+          - type: integer
+            minimum: 1
+          - type: 'null'
+          default: null
+        names:
+          type: object
+          propertyNames:
+            maxLength: 200
+            minLength: 1
+          additionalProperties:
+            type: string
+            maxLength: 200
+            minLength: 1
+          default: {}
+        cleared:
+          type: object
+          propertyNames:
+            maxLength: 200
+            minLength: 1
+          additionalProperties:
+            type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          default: {}
+        dismissed:
+          type: array
+          items:
+            type: string
+            maxLength: 200
+            minLength: 1
+          default: []
+      required:
+      - type
+      - location
+      - token_sha256
+      - added_at
+      - author
+    LocationHeard:
+      title: LocationHeard
+      description: The receiver accepted a call from the location `at` this time, and the last call that was more
+        than a sign of life at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless
+        a good one has followed.
+      type: object
+      properties:
+        type:
+          enum:
+          - LocationHeard
+        location:
+          type: string
+          maxLength: 200
+          minLength: 1
+        at:
+          anyOf:
+          - type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          - type: 'null'
+          default: null
+        reported_at:
+          anyOf:
+          - type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          - type: 'null'
+          default: null
+        problem:
+          anyOf:
+          - type: string
+            maxLength: 1000
+          - type: 'null'
+          default: null
+        problem_at:
+          anyOf:
+          - type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          - type: 'null'
+          default: null
+      required:
+      - type
+      - location
     Maintenance:
       title: Maintenance
       type: object
@@ -3116,6 +3343,39 @@ components:
       - excluded
       - notice_hours
       additionalProperties: false
+    MonitorReported:
+      title: MonitorReported
+      description: The latest changes of one of a monitor's alerts, ordered by `at`. `name` is what the monitor
+        calls the thing that it watches; several alerts can have the same name.
+      type: object
+      properties:
+        type:
+          enum:
+          - MonitorReported
+        location:
+          type: string
+          maxLength: 200
+          minLength: 1
+        alert:
+          type: string
+          maxLength: 200
+          minLength: 1
+        name:
+          type: string
+          maxLength: 200
+          minLength: 1
+        changes:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReportedChange'
+          maxItems: 50
+          minItems: 1
+      required:
+      - type
+      - location
+      - alert
+      - name
+      - changes
     MonthClosed:
       title: MonthClosed
       type: object
@@ -3755,6 +4015,27 @@ components:
       - missed
       - days
       additionalProperties: false
+    ReportedChange:
+      title: ReportedChange
+      description: According to a monitor, something has been in this state since `at`.
+      type: object
+      properties:
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        state:
+          enum:
+          - down
+          - up
+        received_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+      required:
+      - at
+      - state
+      - received_at
     RequestsCounted:
       title: RequestsCounted
       description: So many requests reached the target in an interval, and so many of them failed.

@@ -41,6 +41,7 @@ from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.publishing.turns import PublishingTurns
+from services.status.receiver_marker import keep_receiver_marker
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.runtime.public_process import run_public_process, wait_for_port
 from services.status.runtime.short_collections import short_collections
@@ -257,6 +258,7 @@ async def _run(
         "budgets": keep_budgets(budgets, replica, clock),
         "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),
         "report": keep_report_ready(report, clock),
+        "receiver": despite_faults("receiver", keep_receiver_marker, home, consumer, projection),
         "writer": writer.run(partial(heartbeat.beat, "writer"), feed.note_change),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }

@@ -133,6 +133,8 @@ def ensure_topics(settings: KafkaSettings, access: Access | None = None) -> list
         # Another instance has created them just now, perhaps with other settings.
         _check_partitions(settings, describe_layout(settings, wanted), wanted)
     except (TopicAuthorizationFailedError, ClusterAuthorizationFailedError) as error:
+        if access is None and all(topic.optional for topic in missing):
+            return []  # as after an upgrade; the service that needs such a topic reports it
         raise may_not_create(settings, missing) from error
     except InvalidReplicationFactorError as error:
         raise too_few_brokers(settings, layout.brokers) from error

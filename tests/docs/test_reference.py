@@ -14,13 +14,14 @@ from cli.audit.checks.verification import WHAT_TO_DO
 from cli.audit.replay import replay_lines
 from cli.platform.check_home import settings_variables
 from garant import events, terms
-from garant.events.codec import decode_event
+from garant.events.codec import decode_configuration, decode_event, decode_location_event, encode
 from shared.topics import TOPICS, Spread
 
 ROOT = Path(__file__).resolve().parents[2]
 REFERENCE = ROOT / "docs" / "reference"
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
-RECORDS = (*get_args(events.Event), *get_args(events.EmittedEvent))
+LOCATION_RECORDS = (events.LocationConfigured, *get_args(events.LocationEvent))
+RECORDS = (*get_args(events.Event), *get_args(events.EmittedEvent), *LOCATION_RECORDS)
 
 
 def named(path: Path) -> str:
@@ -38,6 +39,13 @@ def section(page: Path, title: str) -> str:
 def test_each_event_is_documented_with_its_fields_in_their_order(record: type[Any]) -> None:
     documented = re.findall(r"^\| `(\w+)`", section(REFERENCE / "events.md", record.__name__), re.M)
     assert documented == list(record.__struct_encode_fields__)
+
+
+@pytest.mark.parametrize("record", LOCATION_RECORDS, ids=lambda record: record.__name__)
+def test_the_examples_about_locations_are_what_garant_publishes(record: type[Any]) -> None:
+    example = re.findall(r"```json\n(.*)\n", section(REFERENCE / "events.md", record.__name__))[0].encode()
+    decode = decode_configuration if record is events.LocationConfigured else decode_location_event
+    assert encode(decode(example)) == example
 
 
 def test_the_built_in_terms_are_documented_as_they_are() -> None:

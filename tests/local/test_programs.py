@@ -74,7 +74,7 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:
     programs = programs_of(tmp_path, own_mail=False, empty=True)
-    assert list(programs) == ["sla", "billing", "support", "status", "console", "portal", "probe"]
+    assert list(programs) == ["sla", "billing", "support", "status", "console", "portal", "receiver", "probe"]
     billing = {name.removeprefix("GARANT_BILLING_") for name in programs["billing"].env}
     assert billing == {"SUPPORT_URL", "STATUS_URL", "REQUIRE_SELLER", "EMAIL_INVOICES"}
     assert set(programs["support"].env) == {"GARANT_SUPPORT_CONSOLE_URL"}
@@ -104,6 +104,23 @@ def test_emails_lead_to_the_portal_unless_real_customers_would_be_sent_to_this_m
     assert addresses(own_mail=True) == {"http://127.0.0.1:20003"}
     assert addresses(own_mail=False) == {None}
     assert addresses(own_mail=False, portal_public_url="https://my.example/") == {"https://my.example"}
+
+
+@pytest.mark.parametrize(
+    ("page", "receiver"),
+    [
+        ("", "http://127.0.0.1:20004/receiver"),
+        ("http://localhost:28087", "http://127.0.0.1:20004/receiver"),
+        ("https://status.example/", "https://status.example/receiver"),
+    ],
+)
+def test_the_receiver_shares_the_name_of_a_status_page_behind_a_proxy(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch, page: str, receiver: str
+) -> None:
+    clean_environment.setenv("GARANT_STATUS_PUBLIC_URL", page)
+    env = status(tmp_path, receiver_port=20_004).env
+    assert env["GARANT_STATUS_RECEIVER_URL"] == receiver
+    assert "receiver=http://127.0.0.1:20004" in env["GARANT_STATUS_ALSO_WATCH"].split(",")
 
 
 def test_its_files_stay_as_somebody_edited_them(

@@ -13,6 +13,7 @@ from io import StringIO
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from rich.console import Console
 
 from cli.local.ports import HOST, accepts, free_port
@@ -199,3 +200,24 @@ def test_a_large_log_is_rotated_while_its_program_runs(supervisor: Supervisor, t
     wait_until_ready(supervisor)
     assert log.with_suffix(".log.1").read_bytes().startswith(b"service listens")
     assert log.read_text().startswith(HOST)  # the request for /ready
+
+
+def test_a_program_that_waits_for_a_file_starts_once_it_exists_and_fails_alone_on_a_taken_port(
+    supervisor: Supervisor, tmp_path: Path, output: StringIO
+) -> None:
+    late = replace(service("late", tmp_path), after=tmp_path / "wanted")
+    (tmp_path / "late.ready").touch()
+
+    def states() -> list[str]:
+        supervisor.supervise()
+        return [one.state for one in supervisor.components()]
+
+    with socket.socket() as other:
+        other.bind((HOST, *late.ports))
+        supervisor.start([late], {})
+        assert states() == []
+        (tmp_path / "wanted").touch()
+        eventually(lambda: states() == ["restarting"])
+        assert supervisor.waiting() == []
+        assert "Address already in use" in output.getvalue()
+    eventually(lambda: states() == ["ready"])

@@ -56,7 +56,7 @@ def test_only_these_topics_have_several_writers() -> None:
     writers = {topic.name: [a.service for a in ACCESSES if topic in a.writes] for topic in TOPICS}
     assert {name: services for name, services in writers.items() if len(services) != 1} == {
         "uptime.changes": ["requests", "sla", "status", "operator"],
-        "probe.results": ["probe", "requests"],
+        "probe.results": ["probe", "requests", "receiver"],
         "terms.events": ["status", "operator"],
         "dead.letters": ["sla", "billing", "support"],
     }

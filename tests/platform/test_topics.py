@@ -35,6 +35,7 @@ def test_names_are_those_of_the_wire_contract() -> None:
         *(
             "probe.results",
             "probe.targets",
+            "probe.locations",
             "uptime.changes",
             "subscription.events",
             "ticket.events",
@@ -56,7 +57,11 @@ def test_events_of_accounts_have_the_same_number_of_partitions_as_the_journal() 
 
 def test_only_results_are_ever_deleted_and_only_states_compacted() -> None:
     assert {topic.name: topic.kept_ms for topic in TOPICS if topic.kept_ms} == {"probe.results": 35 * DAY}
-    assert {topic.name for topic in TOPICS if topic.compacted} == {"sla.uptime.state", "sla.projection.state"}
+    assert {topic.name for topic in TOPICS if topic.compacted} == {
+        "probe.locations",
+        "sla.uptime.state",
+        "sla.projection.state",
+    }
     assert {topic.name for topic in TOPICS if topic.append_time} == {"probe.results", "sla.journal"}
 
 
@@ -66,6 +71,9 @@ def test_only_results_are_ever_deleted_and_only_states_compacted() -> None:
         (observed(0), topics.UPTIME_CHANGES, b"app"),
         (events.TargetsObserved(("app", "db"), Instant(0)), topics.UPTIME_CHANGES, None),
         (events.ProbeResults("zurich", Instant(0), ()), topics.PROBE_RESULTS, None),
+        (events.LocationConfigured("bern", "0", Instant(0), "anna"), topics.PROBE_TARGETS, b"location/bern"),
+        (events.LocationHeard("bern"), topics.PROBE_LOCATIONS, b"bern"),
+        (events.MonitorReported("kuma", "7", "Shop", ()), topics.PROBE_LOCATIONS, b"kuma/7"),
         (started(), topics.SUBSCRIPTION_EVENTS, b"A-1"),
         (published(terms_with(), "v"), topics.TERMS_EVENTS, b"v"),
         (events.EventRejected("", None, events.JournalPosition(0, 0, 0, "")), topics.REJECTED, None),
@@ -78,7 +86,7 @@ def test_the_key_of_a_record(record: object, topic: Topic, key: bytes | None) ->
 
 def test_every_key_is_a_field_of_its_records_unless_they_are_about_several_targets() -> None:
     for topic in TOPICS:
-        for record in topic.records:
+        for record in set(topic.records) - {events.LocationConfigured}:  # its key has a prefix
             has_key = topic.key is not None and record not in HOLD_MANY_TARGETS
             assert (topic.key in record.__struct_fields__) is has_key, (topic.name, record)
 

@@ -31,7 +31,8 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: What agents probe beside the targets in their files. A record without a value removes the target.
+    garant.ch/what: The targets and locations that staff have added. A record without a value removes what its key
+      names.
     garant.ch/key: target
 spec:
   topicName: probe.targets
@@ -43,6 +44,31 @@ spec:
     retention.bytes: '-1'
     message.timestamp.type: CreateTime
     max.message.bytes: '8388608'
+    min.insync.replicas: '2'
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaTopic
+metadata:
+  name: garant-probe-locations
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: What the receiver has heard last from each location, and from each alert of another monitor.
+    garant.ch/key: location
+spec:
+  topicName: probe.locations
+  partitions: 1
+  replicas: 3
+  config:
+    cleanup.policy: compact
+    retention.ms: '-1'
+    retention.bytes: '-1'
+    message.timestamp.type: CreateTime
+    max.message.bytes: '8388608'
+    min.cleanable.dirty.ratio: '0.2'
+    segment.bytes: '52428800'
+    segment.ms: '86400000'
     min.insync.replicas: '2'
 ---
 apiVersion: kafka.strimzi.io/v1

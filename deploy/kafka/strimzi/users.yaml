@@ -84,6 +84,51 @@ spec:
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:
+  name: garant-receiver
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: the receiver, for agents and other monitors that report over HTTPS
+spec:
+  authentication:
+    type: scram-sha-512
+  authorization:
+    type: simple
+    acls:
+    - type: allow
+      resource:
+        type: topic
+        name: probe.locations
+        patternType: literal
+      operations:
+      - Read
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: probe.results
+        patternType: literal
+      operations:
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: probe.targets
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+  quotas:
+    producerByteRate: 8388608
+    consumerByteRate: 8388608
+    requestPercentage: 100
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
   name: garant-sla
   labels:
     strimzi.io/cluster: garant
@@ -448,6 +493,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: probe.locations
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: probe.results
         patternType: literal
       operations:
@@ -791,6 +844,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: probe.locations
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: probe.results
         patternType: literal
       operations:
@@ -942,6 +1003,16 @@ spec:
       resource:
         type: topic
         name: dead.letters
+        patternType: literal
+      operations:
+      - Create
+      - Describe
+      - DescribeConfigs
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: probe.locations
         patternType: literal
       operations:
       - Create

@@ -1,0 +1,22 @@
+"""The file by which `garant up`, systemd and Compose learn that a location exists, and start the receiver."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+from services.status.history.consumer import EventConsumer
+from services.status.history.projection import PageProjection
+from shared.settings import RECEIVER_MARKER
+
+_EVERY_S = 2.0
+
+
+async def keep_receiver_marker(home: Path, consumer: EventConsumer, projection: PageProjection) -> None:
+    """Keeps the file in `home` while there are locations, until this task is cancelled."""
+    marker, kept = home / RECEIVER_MARKER, None
+    while True:
+        if consumer.caught_up and (wanted := bool(projection.state.locations)) != kept:
+            await asyncio.to_thread(marker.touch if wanted else lambda: marker.unlink(missing_ok=True))
+            kept = wanted
+        await asyncio.sleep(_EVERY_S)
