@@ -31,6 +31,7 @@ def app(context: click.Context) -> None:
     context.with_resource(stop_deadline())
 
 
+_UNTRACED = ("console", "portal", "receiver")
 _PORT = click.IntRange(1, 65_535)
 _port_option = click.option("--port", type=_PORT, help="The HTTP port, instead of the one in the settings.")
 
@@ -76,7 +77,7 @@ def _add_service(service: str, what: str, package: str = "") -> None:
     @_port_option
     def run(port: int | None) -> None:
         settings, serve = _load_service(service, package, port)
-        _identify(service, getattr(settings, "instance", ""), traced=service not in ("console", "portal"))
+        _identify(service, getattr(settings, "instance", ""), traced=service not in _UNTRACED)
         with _watch_certificates({service: settings}):
             asyncio.run(serve())
 
@@ -97,7 +98,7 @@ def _load_service(service: str, package: str, port: int | None = None) -> tuple[
         serve = import_module(f"{package}.app").serve
     settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
     settings = settings_class() if port is None else settings_class(port=port)
-    home = [] if service == "sla" else [HomeSettings().home]  # the SLA service keeps everything in Kafka
+    home = [] if service in ("sla", "receiver") else [HomeSettings().home]  # these keep all in Kafka
     return settings, partial(serve, settings, KafkaSettings(), *home)
 
 
@@ -127,6 +128,7 @@ for _service, _what in {
 _add_service(
     "portal", "Serve the portal in which customers see their own figures.", "services.console.portal"
 )
+_add_service("receiver", "Take the reports of agents and other monitors.", "services.probe.receiver")
 
 
 @app.command("status-public")

@@ -28,6 +28,7 @@ from garant.events.journal import (
 )
 from garant.events.locations import (
     MAX_CHANGES as MAX_CHANGES,
+    AgentCondition as AgentCondition,
     LocationConfigured as LocationConfigured,
     LocationEvent as LocationEvent,
     LocationHeard as LocationHeard,

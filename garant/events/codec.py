@@ -142,6 +142,11 @@ def decode_location_event(data: bytes) -> LocationEvent:
     return _decode_record(_location_event, data)  # type: ignore[no-any-return]
 
 
+def decode_as(kind: type[T], data: bytes) -> T:
+    """Decodes what `encode` made of a `kind`, with the checks that apply to events. Raises Undecodable."""
+    return _decode_record(msgspec.json.Decoder(kind, dec_hook=_decode_value), data)  # type: ignore[no-any-return]
+
+
 def decode_emitted_event(data: bytes) -> EmittedEvent:
     """Decodes an event that the SLA service emitted. Raises Undecodable."""
     return _decode_record(_emitted_event, data)  # type: ignore[no-any-return]

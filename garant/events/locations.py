@@ -34,6 +34,15 @@ class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_
     dismissed: tuple[Id, ...] = ()
 
 
+class AgentCondition(Struct, frozen=True):
+    """A case of one of an agent's own conditions; `subject` is a target, or empty."""
+
+    name: Id
+    subject: Annotated[str, Meta(max_length=200)] = ""
+    value: float = 0
+    stage: Annotated[int, Meta(ge=0, le=10)] = 0
+
+
 class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The receiver accepted a call from the location `at` this time, and the last call that was more than a
     sign of life at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless a good
@@ -44,6 +53,7 @@ class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     reported_at: Instant | None = None
     problem: Text | None = None
     problem_at: Instant | None = None
+    conditions: tuple[AgentCondition, ...] = ()
 
 
 class ReportedChange(Struct, frozen=True):

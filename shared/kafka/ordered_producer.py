@@ -27,9 +27,9 @@ ManyTargets: TypeAlias = ProbeResults | TargetsObserved
 
 
 class OutgoingRecord(Struct, frozen=True):
-    """A record to publish."""
+    """A record to publish. On a compacted topic, one without a value deletes its key."""
 
-    value: bytes
+    value: bytes | None
     headers: dict[str, str]
     key: bytes | None = None
 
@@ -75,7 +75,7 @@ async def append_records(
         while at < len(records) and _fits(batch, records[at]):
             at += 1
         if at == first:
-            raise ValueError(f"a record of {len(records[at].value)} bytes fits no batch of {topic}")
+            raise ValueError(f"a record of {len(records[at].value or b'')} bytes fits no batch of {topic}")
         batch.close()
         acknowledged = await producer.send_batch(batch, topic, partition=partition)
         failpoint("append.sent")

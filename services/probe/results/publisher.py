@@ -6,19 +6,22 @@ import asyncio
 import zlib
 from binascii import a2b_base64, b2a_base64
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from contextlib import asynccontextmanager
 from typing import Any, TypeAlias
 
 import structlog
 from faststream.kafka import KafkaBroker
 
 from garant.errors import OperatorError
-from garant.events import Event, ProbeResults, RequestsCounted, TargetDeclared
+from garant.events import Event, LocationEvent, ProbeResults, RequestsCounted, TargetDeclared
 from garant.events.codec import encode, encode_state, state_decoder
 from services.probe.checks.check_result import SlotResults
+from shared.clock import wall_clock
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import (
     OutgoingRecord,
+    append_by_key,
     append_to_partitions,
     count_partitions,
     partition_of,
@@ -29,7 +32,7 @@ from shared.kafka.publish import service_broker
 from shared.kafka.security import check_connection
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
-from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
+from shared.topics import PROBE_LOCATIONS, PROBE_RESULTS, UPTIME_CHANGES, key_of
 
 log = structlog.get_logger()
 
@@ -56,7 +59,7 @@ _decoder: Any = state_decoder(WaitingEvent)  # type: ignore[arg-type]
 
 
 class Publisher:
-    """The producer of one agent. It connects when there is something to send, and anew after a failure."""
+    """The producer of an agent or the receiver. It connects when it has to send, and anew after a failure."""
 
     def __init__(self, settings: KafkaSettings, location: str) -> None:
         self._settings = settings
@@ -71,16 +74,34 @@ class Publisher:
         Raises whatever the client does when the broker is away. Some records may have arrived then; sending
         them again does no harm.
         """
-        try:
-            broker = await self._connect()
+        await self.send_events((self._location, decode_record(record)) for record in records)
+
+    async def send_events(self, events: Iterable[tuple[str, WaitingEvent]]) -> None:
+        """Like `send`, for events that each come with their location."""
+        async with self._connected() as broker:
             partitions = await count_partitions(broker, self._topic)
             outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
-            for record in records:
-                for partition, each in self._divide(decode_record(record), partitions):
+            for location, event in events:
+                for partition, each in _divide(location, event, partitions):
                     outgoing[partition].append(each)
                 await asyncio.sleep(0)  # so that checks can start on time
             failpoint("probe.outbox.sent")
             await append_to_partitions(broker, self._topic, outgoing)
+
+    async def send_location_events(
+        self, events: Iterable[LocationEvent], removed: Iterable[LocationEvent] = ()
+    ) -> None:
+        """Publishes events on `probe.locations`, and then deletes the `removed` ones. Raises like `send`."""
+        now = wall_clock()
+        records = [_outgoing(one.location, one, now, key_of(one)) for one in events]
+        records += [OutgoingRecord(None, {}, key_of(one)) for one in removed]
+        async with self._connected() as broker:
+            await append_by_key(broker, self._settings.topic(PROBE_LOCATIONS), records)
+
+    @asynccontextmanager
+    async def _connected(self) -> AsyncIterator[KafkaBroker]:
+        try:
+            yield await self._connect()
         except BaseException:
             await self.stop()
             raise
@@ -96,7 +117,9 @@ class Publisher:
                 outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
                 for one in counts:
                     key = one.target.encode()
-                    outgoing[partition_of(key, partitions)].append(self._outgoing(one, one.until, key))
+                    outgoing[partition_of(key, partitions)].append(
+                        _outgoing(self._location, one, one.until, key)
+                    )
                     await asyncio.sleep(0)  # so that checks can start on time
                 await append_to_partitions(broker, topic, outgoing)
         except Exception as error:
@@ -107,23 +130,6 @@ class Publisher:
                     f"this agent may not write {topic}; run it as the Kafka user {name}"
                 ) from error
             raise OperatorError(f"Kafka is unavailable ({type(error).__name__})") from error
-
-    def _divide(self, event: WaitingEvent, partitions: int) -> Iterator[tuple[int, OutgoingRecord]]:
-        """The records that tell the event, each with its partition: that of the targets' keys."""
-        if isinstance(event, TargetDeclared):
-            key = event.target.encode()
-            yield partition_of(key, partitions), self._outgoing(event, event.at, key)
-            return
-        whole = ProbeResults(self._location, event.slot, event.results)
-        if not event.results:
-            yield 0, self._outgoing(whole, event.slot)
-        for partition, results in split_by_partition(whole, partitions):
-            yield partition, self._outgoing(results, event.slot)
-
-    def _outgoing(self, event: Event, time_ms: int, key: bytes | None = None) -> OutgoingRecord:
-        data, source = encode(event), f"/garant/probe/{self._location}"
-        headers = event_headers(data, type_name=type(event).__name__, source=source, time_ms=time_ms)
-        return OutgoingRecord(data, headers, key)
 
     async def _connect(self) -> KafkaBroker:
         if self._broker is None:
@@ -154,3 +160,24 @@ class Publisher:
                 await broker.stop()
         except Exception as error:  # the broker may be away
             log.debug("publisher.stop_failed", reason=type(error).__name__)
+
+
+def _divide(location: str, event: WaitingEvent, partitions: int) -> Iterator[tuple[int, OutgoingRecord]]:
+    """The records that tell the event, each with its partition: that of the targets' keys."""
+    if isinstance(event, TargetDeclared):
+        key = event.target.encode()
+        yield partition_of(key, partitions), _outgoing(location, event, event.at, key)
+        return
+    whole = ProbeResults(location, event.slot, event.results)
+    if not event.results:
+        yield 0, _outgoing(location, whole, event.slot)
+    for partition, results in split_by_partition(whole, partitions):
+        yield partition, _outgoing(location, results, event.slot)
+
+
+def _outgoing(
+    location: str, event: Event | LocationEvent, time_ms: int, key: bytes | None = None
+) -> OutgoingRecord:
+    data, source = encode(event), f"/garant/probe/{location}"
+    headers = event_headers(data, type_name=type(event).__name__, source=source, time_ms=time_ms)
+    return OutgoingRecord(data, headers, key)

@@ -1,0 +1,1 @@
+"""The receiver: the public process to which agents and other monitors report over HTTPS."""

@@ -1,0 +1,129 @@
+"""The locations that staff have added, and the targets that are assigned to each, from `probe.targets`."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Iterable, Mapping
+
+import structlog
+from msgspec.structs import replace
+
+from garant.events import CheckOutcome, LocationConfigured, TargetConfigured, TargetDeclared
+from garant.events.codec import Undecodable, decode_configuration
+from garant.time import MINUTE, SECOND, Instant
+from shared.locations.protocol import Assignment, SentSlot, digest_token, location_of_token
+from shared.targets.checks import TRIAL_PREFIX
+from shared.topics import LOCATION_KEY_PREFIX
+
+log = structlog.get_logger()
+
+_TRIAL_KEPT_MS = 2 * MINUTE
+
+
+class Assignments:
+    """What the records of `probe.targets` have said so far. A location's version is the offset after the last
+    record that concerned it, so it is the same in every instance of the receiver."""
+
+    def __init__(self) -> None:
+        self.locations: dict[str, LocationConfigured] = {}
+        self._targets: dict[str, TargetConfigured] = {}
+        self._assigned: defaultdict[str, dict[str, TargetConfigured]] = defaultdict(dict)
+        self._versions: dict[str, int] = {}
+        self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
+        """The recent ones, each after its offset and its time."""
+        self.undeclared: dict[str, TargetConfigured] = {}
+        """The targets whose declaration is still to be published. The receiver declares them itself: an agent
+        that could do so could make itself a target's only voter."""
+
+    def apply(self, offset: int, time_ms: int, key: bytes, value: bytes) -> None:
+        """Applies the next record."""
+        try:
+            event = decode_configuration(value) if value else None
+        except Undecodable as error:
+            log.error("target.undecodable", reason=str(error))
+            return
+        name = key.decode(errors="replace")
+        if isinstance(event, LocationConfigured):
+            if event.location not in self.locations:
+                self.undeclared |= self._assigned[event.location]
+            self.locations[event.location] = event
+        elif event is not None:
+            self._apply_target(offset, time_ms, event)
+        elif name.startswith(LOCATION_KEY_PREFIX):
+            self.locations.pop(name.removeprefix(LOCATION_KEY_PREFIX), None)
+        else:
+            self._unassign(offset, name)
+
+    def _apply_target(self, offset: int, time_ms: int, event: TargetConfigured) -> None:
+        while self._trials and self._trials[0][1] < time_ms - _TRIAL_KEPT_MS:
+            self._trials.popleft()
+        trial = event if event.trial else replace(event, target=TRIAL_PREFIX + event.target)
+        self._trials.append((offset, time_ms, trial))  # a new target is seen before its first slot
+        self._versions |= dict.fromkeys(event.locations, offset + 1)
+        if not event.trial:
+            self._unassign(offset, event.target)
+            self._targets[event.target] = event
+            for location in event.locations:
+                self._assigned[location][event.target] = event
+            if any(location in self.locations for location in event.locations):
+                self.undeclared[event.target] = event
+
+    def _unassign(self, offset: int, target: str) -> None:
+        self.undeclared.pop(target, None)
+        before = self._targets.pop(target, None)
+        for location in before.locations if before else ():
+            self._assigned[location].pop(target, None)
+            self._versions[location] = offset + 1
+
+    def find_by_token(self, token: str) -> LocationConfigured | None:
+        """The location that a token opens."""
+        location = self.locations.get(location_of_token(token))
+        return location if location and location.token_sha256 == digest_token(token) else None
+
+    def targets_of(self, location: str) -> Mapping[str, TargetConfigured]:
+        """The targets that are assigned to a location, by id."""
+        return self._assigned[location]
+
+    def has_agents(self, target: TargetConfigured) -> bool:
+        """Whether one of Garant's own agents, on Kafka or over HTTPS, probes the target."""
+        return any(not getattr(self.locations.get(name), "monitor", None) for name in target.locations)
+
+    def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
+        """What an agent has to probe. It learns neither who added a target nor of other locations."""
+        version = self._versions.get(location, 0)
+        if version == known_version:
+            return Assignment(version)
+
+        def cut(events: Iterable[TargetConfigured]) -> tuple[TargetConfigured, ...]:
+            return tuple(replace(one, author="", page_group=None, locations=(location,)) for one in events)
+
+        trials = self._list_trials(location, version if known_version is None else known_version, now)
+        return Assignment(version, cut(self._assigned[location].values()), cut(trials))
+
+    def _list_trials(self, location: str, from_offset: int, now: int) -> list[TargetConfigured]:
+        return [
+            trial
+            for offset, at, trial in self._trials
+            if offset >= from_offset and at > now - _TRIAL_KEPT_MS and location in trial.locations
+        ]
+
+    def keep_own(self, location: str, sent: SentSlot, now: int) -> tuple[CheckOutcome, ...]:
+        """Those of an agent's results that it was asked for. A time between two slots is left out, too: no
+        other location votes then, so this one could start an outage by itself."""
+        assigned = self._assigned[location]
+        has_trials = any(one.target not in assigned for one in sent.results)
+        trials = {one.target: one for one in self._list_trials(location, 0, now)} if has_trials else {}
+
+        def is_asked_for(result: CheckOutcome) -> bool:
+            target = assigned.get(result.target) or trials.get(result.target)
+            if target is None or (result.target in assigned and sent.slot % (target.interval_s * SECOND)):
+                return False
+            return any(one.check == result.check for one in target.checks)
+
+        return tuple(filter(is_asked_for, sent.results))
+
+
+def declare_target(event: TargetConfigured, now: int) -> TargetDeclared:
+    """The declaration that an agent on Kafka would publish for this target."""
+    settings = event.interval_s, event.checks, event.locations, event.confirm_down, event.confirm_up
+    return TargetDeclared(event.target, event.name, *settings, Instant(now))

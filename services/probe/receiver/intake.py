@@ -1,0 +1,219 @@
+"""Publishes what agents and other monitors report, and votes for the monitors in each slot."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from contextlib import aclosing, asynccontextmanager, suppress
+
+import structlog
+from aiokafka.errors import KafkaError
+from msgspec import convert
+from msgspec.structs import replace
+
+from garant.errors import InvalidRequest, OperatorError, Unavailable
+from garant.events import AgentCondition, CheckOutcome, LocationConfigured, LocationHeard, MonitorReported
+from garant.time import MINUTE, SECOND, Instant, format_instant
+from services.probe.checks.check_result import SlotResults
+from services.probe.receiver.assignments import Assignments, declare_target
+from services.probe.results.publisher import Publisher, WaitingEvent
+from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock
+from shared.clock import Clock
+from shared.kafka.permissions import explain_error
+from shared.kafka.reconnect import Reconnector
+from shared.kafka.whole_topic import follow_whole_topic
+from shared.locations import monitors
+from shared.locations.formats import FORMATS
+from shared.locations.heard import HeardLocations
+from shared.locations.protocol import Assignment, CheckIn, SentSlot
+from shared.settings import KafkaSettings
+from shared.topics import PROBE_TARGETS
+
+log = structlog.get_logger()
+
+MAX_ALERTS = 5_000
+"""How many alerts of one monitor are remembered."""
+_CLIENT = "garant-receiver"
+_KAFKA_WITHIN_S, _RETRY_S = 10.0, 2.0
+_NOTE_AGENT_EVERY_MS = 30 * SECOND
+_MAX_CLOCK_ERROR_MS = MINUTE
+_PROBLEM_KEPT_MS = 15 * MINUTE
+"""A call without reports, such as a test, ends a problem only after staff had this long to hear of it."""
+
+
+class Intake:
+    """Every method that takes a call returns once Kafka has it, and raises Unavailable if it does not."""
+
+    def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
+        self._kafka, self._clock = kafka, clock
+        self._reconnector = Reconnector(kafka, _RETRY_S, lambda why: log.warning("targets.away", reason=why))
+        self._publisher, self._turn = Publisher(kafka, ""), asyncio.Lock()
+        self._is_read, self._write_problem = False, ""
+        self._results_at: dict[str, Instant] = {}
+        self.assignments, self.heard = Assignments(), HeardLocations(kafka, _CLIENT)
+
+    def read_problem(self) -> str:
+        """Why the locations and their reports are not known; empty if they are."""
+        starting = "" if self._is_read and self.heard.is_read else "it is still reading from Kafka"
+        return self._reconnector.problem or self.heard.problem or starting
+
+    async def follow_targets(self) -> None:
+        """Keeps `assignments` up to date until it is cancelled."""
+
+        async def follow() -> None:
+            assignments = Assignments()
+            async with aclosing(follow_whole_topic(self._kafka, PROBE_TARGETS, _CLIENT)) as batches:
+                async for records in batches:
+                    for one in records:
+                        assignments.apply(one.offset, one.timestamp, one.key or b"", one.value or b"")
+                    self.assignments, self._is_read = assignments, True
+                    self._reconnector.recovered()
+
+        await self._reconnector.run(follow)
+
+    async def check_in(self, location: LocationConfigured, call: CheckIn) -> Assignment:
+        """Notes that an agent is there, and returns what it has to probe."""
+        now, name, before = Instant(self._clock()), location.location, self.heard.last_call(location)
+        problem = None
+        if abs(call.clock - now) > _MAX_CLOCK_ERROR_MS:
+            side = "ahead of" if call.clock > now else "behind"
+            problem = f"The agent's clock is over a minute {side} the server's. Synchronise both with NTP."
+        before = before or LocationHeard(name)
+        conditions = before.conditions
+        if call.conditions is not None:
+            cases = [{**case, "name": condition} for condition, case in call.conditions]
+            conditions = convert(cases, tuple[AgentCondition, ...])
+        reported_at = self._results_at.get(name, before.reported_at)
+        heard = LocationHeard(name, now, reported_at, problem, now if problem else None, conditions)
+        is_due = not 0 <= now - (before.at or 0) < _NOTE_AGENT_EVERY_MS
+        if is_due or call.conditions is not None or problem != before.problem:
+            async with self._publishing():
+                await self._note(heard)
+        return self.assignments.answer_check_in(name, call.version, now)
+
+    async def take_results(self, location: LocationConfigured, slots: Iterable[SentSlot]) -> int:
+        """Publishes those of an agent's results that it was asked for, and returns how many these are."""
+        now, name = self._clock(), location.location
+        own = [SlotResults(one.slot, self.assignments.keep_own(name, one, now)) for one in slots]
+        if any(one.results for one in own):
+            await self._publish([(name, one) for one in own if one.results])
+            self._results_at[name] = Instant(now)
+        return sum(len(one.results) for one in own)
+
+    async def take_call(
+        self, location: LocationConfigured, reports: Sequence[monitors.Report] | None
+    ) -> None:
+        """Takes the reports in a monitor's call; None is a mere sign of life. Raises InvalidRequest."""
+        async with self._publishing():
+            now, name = Instant(self._clock()), location.location
+            heard = replace(self.heard.last_call(location) or LocationHeard(name), at=now)
+            if reports is not None:
+                await self._add_reports(location, reports, now)
+                heard = replace(heard, reported_at=now)
+                if reports or now - (heard.problem_at or 0) > _PROBLEM_KEPT_MS:
+                    heard = replace(heard, problem=None, problem_at=None)
+            await self._note(heard)
+
+    async def note_refusal(self, location: LocationConfigured, problem: str) -> None:
+        """Lets staff know why a monitor's call was refused: most monitors show that to nobody."""
+        now, before = Instant(self._clock()), self.heard.last_call(location)
+        if before is None or before.problem != problem or abs(now - (before.problem_at or 0)) > MINUTE:
+            async with self._publishing():
+                heard = self.heard.last_call(location) or LocationHeard(location.location)
+                await self._note(replace(heard, problem=problem[:1_000], problem_at=now))
+
+    async def _add_reports(
+        self, location: LocationConfigured, reports: Iterable[monitors.Report], now: int
+    ) -> None:
+        known, changed = self.heard.alerts(location), dict[str, MonitorReported]()
+        for report in reports:
+            if report.at is not None and report.at > now + MAX_SETBACK_MS:
+                at = format_instant(report.at)
+                raise InvalidRequest(f"The time {at} is in the future. Check the monitor's clock and zone.")
+            before = known.get(report.alert_id)
+            if (after := monitors.add_report(before, location.location, report, now)) is not before:
+                known[after.alert] = changed[after.alert] = after
+        ended = (one for one in known.values() if not monitors.is_down(one, location))
+        oldest = sorted(ended, key=lambda one: one.changes[-1].received_at)[: max(len(known) - MAX_ALERTS, 0)]
+        if len(known) - len(oldest) > MAX_ALERTS:
+            raise InvalidRequest(f"Over {MAX_ALERTS:,} alerts are firing. Send only those about outages.")
+        await self._publisher.send_location_events(changed.values(), removed=oldest)
+        for alert in changed.values():
+            self.heard.apply(alert)
+        for alert in oldest:
+            self.heard.forget(alert.location, alert.alert)
+
+    async def _note(self, heard: LocationHeard) -> None:
+        await self._publisher.send_location_events([heard])
+        self.heard.apply(heard)
+
+    async def vote_for_monitors(self) -> None:
+        """Publishes each monitor's votes in every slot, until it is cancelled. A slot that Kafka does not
+        take is not repeated: calls were refused in that time, so the votes might be wrong."""
+        clock = SlotClock(lambda: self._clock() / SECOND)
+        schedule = Schedule(set(), clock.now_ms())
+        while True:
+            if clock.reanchor() < -MAX_SETBACK_MS:
+                schedule = Schedule(set(), clock.now_ms())
+            voting = [one for one in self.assignments.locations.values() if one.monitor in FORMATS]
+            targets = (one for each in voting for one in self.assignments.targets_of(each.location).values())
+            schedule.restart({one.interval_s * SECOND for one in targets}, clock.now_ms())
+            await asyncio.sleep(clock.until((clock.now_ms() // SECOND + 1) * SECOND))
+            slots = sorted(schedule.due(clock.now_ms()))
+            votes = [
+                (location.location, SlotResults(Instant(due.slot_ms), results))
+                for due in slots
+                for location in voting
+                if (results := tuple(self._list_votes(location, due.interval_ms)))
+            ]
+            if (votes or self.assignments.undeclared) and not self.read_problem():
+                with suppress(Unavailable):  # it is logged
+                    await self._publish(votes)
+
+    def _list_votes(self, location: LocationConfigured, interval_ms: int) -> Iterator[CheckOutcome]:
+        targets, product = (
+            self.assignments.targets_of(location.location),
+            FORMATS[location.monitor or ""].product,
+        )
+        firing = (one.name for one in self.heard.alerts(location).values() if monitors.is_down(one, location))
+        down = set(monitors.match_names(firing, location, targets).values())
+        silence = monitors.explain_silence(location, self.heard.last_call(location), self._clock())
+        for name, target in targets.items():
+            if target.interval_s * SECOND == interval_ms:
+                has_agents = self.assignments.has_agents(target)
+                outcome, error = monitors.vote(
+                    location, product, silence, has_outage=name in down, has_agents=has_agents
+                )
+                required = (one.check for one in target.checks if one.required)
+                yield from (CheckOutcome(name, check, outcome, None, error) for check in required)
+
+    async def _publish(self, results: Sequence[tuple[str, SlotResults]]) -> None:
+        """Publishes results, each with its location, after the declarations that they need to count."""
+        async with self._publishing():
+            undeclared = self.assignments.undeclared
+            due = list(undeclared.values())
+            events: list[tuple[str, WaitingEvent]] = [
+                ("receiver", declare_target(one, self._clock())) for one in due
+            ]
+            await self._publisher.send_events([*events, *results])
+            for one in due:
+                if undeclared.get(one.target) is one:
+                    del undeclared[one.target]
+
+    @asynccontextmanager
+    async def _publishing(self) -> AsyncIterator[None]:
+        """One call publishes at a time, so that records stay in order. Raises Unavailable."""
+        try:
+            async with asyncio.timeout(_KAFKA_WITHIN_S), self._turn:
+                yield
+        except (KafkaError, OperatorError, OSError, TimeoutError) as error:
+            problem = str(explain_error(self._kafka, error)) or type(error).__name__
+            if problem != self._write_problem:
+                log.error("receiver.kafka_away", reason=problem)
+            self._write_problem = problem
+            raise Unavailable(problem) from error
+        self._write_problem = ""
+
+    async def close(self) -> None:
+        """Closes the connection to Kafka."""
+        await self._publisher.stop()

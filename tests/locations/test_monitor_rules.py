@@ -1,0 +1,93 @@
+"""Which of a monitor's reports holds, how the monitor votes, and what it reported too late."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from garant.events import MAX_CHANGES, LocationHeard
+from garant.time import HOUR, MINUTE, SECOND, Instant
+from shared.locations import monitors
+from shared.locations.monitors import Report
+from tests.locations.receiver import location, target
+
+KUMA = location("kuma", "json")
+
+
+def alert_after(*calls):
+    """Each call is a state, its time or None, and when it arrives; times are in minutes."""
+    alert = None
+    for state, at, arrival, *is_reminder in calls:
+        report = Report("shop", state, at and at * MINUTE, "", *is_reminder)
+        alert = monitors.add_report(alert, "kuma", report, arrival * MINUTE)
+    return alert
+
+
+def missed(*calls):
+    spans = monitors.find_missed_spans(alert_after(*calls), 0, MINUTE)
+    return [(one.state, one.starts_at and one.starts_at // MINUTE, one.ends_at // MINUTE) for one in spans]
+
+
+def test_the_newest_change_holds_in_whatever_order_and_however_often_calls_arrive():
+    chance = random.Random(62)
+    for count in (1, 2, 3, 10, MAX_CHANGES + 7):
+        changes = [("up" if number % 2 else "down", number + 1) for number in range(count)]
+        calls = changes + chance.choices(changes, k=count)
+        chance.shuffle(calls)
+        alert = alert_after(*((state, at, 100 + number) for number, (state, at) in enumerate(calls)))
+        assert [(one.state, one.at // MINUTE) for one in alert.changes] == changes[-MAX_CHANGES:]
+
+
+@pytest.mark.parametrize(
+    ("calls", "spans"),
+    [
+        ([("down", 10, 10), ("up", 20, 20)], []),
+        ([("down", 10, 15)], [("down", 10, 16)]),  # up to the first slot that has its vote
+        ([("down", 10, 10), ("up", 20, 25)], [("up", 20, 26)]),
+        ([("down", 10, 30), ("up", 20, 30)], [("down", 10, 20), ("up", 20, 31)]),
+        ([("up", 20, 20)], [("down", None, 20)]),
+        ([("up", 20, 20), ("down", 10, 21)], [("down", 10, 20)]),
+        ([("down", 10, 10), ("down", 40, 40)], [("up", None, 40)]),
+        ([("down", 10, 10), ("down", 40, 40, True)], []),
+        ([("down", None, 10), ("down", None, 40), ("up", None, 50), ("up", None, 51)], []),
+        ([("down", None, 10), ("up", None, 20), ("up", None, 90)], [("down", None, 90)]),
+    ],
+)
+def test_late_and_lost_calls_leave_spans_for_staff_to_correct(calls, spans):
+    assert missed(*calls) == spans
+
+
+def test_an_outage_that_staff_have_cleared_stays_over_until_the_next_one():
+    cleared = location("kuma", "json", cleared={"shop": Instant(15 * MINUTE)})
+    assert monitors.is_down(alert_after(("down", 10, 10)), KUMA)
+    assert not monitors.is_down(alert_after(("down", 10, 10), ("down", 10, 20)), cleared)
+    assert monitors.is_down(alert_after(("down", 10, 10), ("down", 20, 20)), cleared)
+
+
+def test_a_name_belongs_to_the_chosen_target_or_to_an_assigned_one_that_is_called_so():
+    chosen = location("kuma", "json", names={"api": "shop", "Old": "removed"})
+    targets = {one: target(one, "kuma") for one in ("shop", "api")}
+    found = monitors.match_names(["api", "API", "SHOP", "Old", "blog"], chosen, targets)
+    assert found == {"api": "shop", "API": "api", "SHOP": "shop"}
+
+
+@pytest.mark.parametrize(
+    ("silent_after_s", "heard_ago", "has_outage", "has_agents", "vote"),
+    [
+        (600, 600 * SECOND, False, True, ("up", None)),
+        (600, 601 * SECOND, False, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
+        (600, 601 * SECOND, True, False, ("unknown", monitors.NO_SIGN_OF_LIFE)),
+        (None, None, False, False, ("unknown", monitors.NEVER_CALLED)),
+        (None, 999 * HOUR, False, False, ("up", None)),
+        (None, 0, False, True, ("unknown", monitors.NO_OUTAGE_REPORTED)),
+        (None, 999 * HOUR, True, True, ("down", "reported by Gatus")),
+    ],
+)
+def test_a_monitor_that_may_be_dead_cannot_outvote_agents(
+    silent_after_s, heard_ago, has_outage, has_agents, vote
+):
+    monitor, now = location("kuma", "json", silent_after_s=silent_after_s), 1_000 * HOUR
+    heard = None if heard_ago is None else LocationHeard("kuma", Instant(now - heard_ago))
+    silence = monitors.explain_silence(monitor, heard, now)
+    assert monitors.vote(monitor, "Gatus", silence, has_outage=has_outage, has_agents=has_agents) == vote
