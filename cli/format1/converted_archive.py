@@ -139,7 +139,7 @@ def _note_dead_letters(
         source = Source(one.topic, one.partition, one.offset, repair=1)
         entry = NewEntry(CLOCK_ADVANCED, ClockAdvanced.__name__, source)
         record = encode_record(entry, number, decode_entry(last.value or b"").recorded_at, [])
-        yield _new_record(last.timestamp, None, record.value, record.headers)
+        yield _new_record(last.timestamp, None, record.value or b"", record.headers)
 
 
 def _new_record(time_ms: int, key: bytes | None, value: bytes, headers: Mapping[str, str]) -> ArchivedRecord:

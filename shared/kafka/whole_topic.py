@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 
 from aiokafka import TopicPartition
 
@@ -14,7 +14,7 @@ from shared.topics import Topic
 
 async def follow_whole_topic(
     kafka: KafkaSettings, topic: Topic, client_id: str
-) -> AsyncIterator[list[KafkaRecord]]:
+) -> AsyncGenerator[list[KafkaRecord], None]:
     """Yields all the records that the topic has, at once, and then later ones as they come. Use it with
     `aclosing`. Raises what `Reconnector` expects."""
     name = kafka.topic(topic)
