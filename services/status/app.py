@@ -37,6 +37,8 @@ from services.status.gauges import keep_gauges
 from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer
 from services.status.history.snapshot import open_projection
+from services.status.locations.location_view import LocationViews
+from services.status.locations.routes import location_routes
 from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
 from services.status.publishing.event_publisher import EventPublisher
@@ -74,6 +76,7 @@ from shared.database import (
     open_engine,
     wall_clock,
 )
+from shared.locations.heard import HeardLocations
 from shared.security.private_files import make_private_folder
 from shared.security.tokens import caller_token, service_token
 from shared.service.health import Heartbeat, PortTaken, check_port
@@ -162,6 +165,7 @@ async def _run(
     events = EventPublisher(kafka, clock, turns.take)
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
+    locations = LocationViews(projection, HeardLocations(kafka, "garant-status-locations"))
     replica = JournalReplica()
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
@@ -173,6 +177,10 @@ async def _run(
 
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
+        only_when(
+            consumer.check_caught_up,
+            location_routes(projection, locations, views, results, events, settings.receiver_url, clock),
+        ),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
         only_when(
             partial(consumer.check_caught_up, TERMS_EVENTS), terms_routes(engine, projection, events, clock)
@@ -252,6 +260,7 @@ async def _run(
         **_public_parts(settings, config.url, folder, feed, forms),
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
+        "locations": locations.heard.run(),
         "clock": views.watch_clock(writer.request_write, clock),
         "figures": follow_journal(replica, kafka, clock),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),

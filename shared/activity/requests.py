@@ -132,6 +132,8 @@ def _list_changes(
     ):
         return {}
     action, fields = ACTIONS[route], sent | scope["path_params"] | answer
+    if isinstance(nested := answer.get(id_field(action)), dict):  # a location, beside its token
+        fields |= nested
     fields["author"] = sent.get("author") or Headers(scope=scope).get("garant-author")
     if route.startswith(f"POST {PORTAL_PREFIX}/"):
         fields["author"] = CONTACT_PREFIX + sent["contact"]

@@ -40,7 +40,7 @@ class ResultResponse(Answer):
 class TargetResponse(Answer):
     target: str
     name: str
-    host: str | None = Field(description="null where only the agents' file has it")
+    host: str | None = Field(description="null where only the agents' file has it, or without checks")
     source: Literal["console", "file"] | None = Field(
         description="Where it is configured: here, or in the agents' file, which wins; null: nowhere any more"
     )
@@ -124,6 +124,7 @@ class TargetDetailsResponse(TargetResponse):
 class TrialResponse(Answer):
     trial: str
     results: list[ResultResponse]
+    locations: list[str] = Field(default=[], description="Those that were asked; only when the trial begins")
 
 
 class LocationResponse(Answer):

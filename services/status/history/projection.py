@@ -108,6 +108,8 @@ class ProjectionState(Struct):
     former_names: dict[str, str] = {}
     locations: dict[str, LocationConfigured] = {}
     """The locations that staff have added."""
+    former_locations: dict[str, int] = {}
+    """When staff removed a location (ms)."""
     trusted: set[str] = set()
     """The monitors whose outages need no confirmation, including those that were removed since."""
 
@@ -289,7 +291,9 @@ class PageProjection:
             self.state.locations[event.location] = event
             (self.state.trusted.add if event.trusted else self.state.trusted.discard)(event.location)
         elif event is None and removed.startswith(LOCATION_KEY_PREFIX):
-            self.state.locations.pop(removed.removeprefix(LOCATION_KEY_PREFIX), None)
+            location = removed.removeprefix(LOCATION_KEY_PREFIX)
+            self.state.locations.pop(location, None)
+            self.state.former_locations[location] = timestamp_ms
         elif event is None:
             self.state.removed[removed] = timestamp_ms
             if last := self.state.configured.pop(removed, None):

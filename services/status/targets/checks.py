@@ -10,6 +10,7 @@ import msgspec
 from garant.client.status.checks import CheckResponse, HeaderResponse, OptionsResponse
 from garant.errors import InvalidRequest
 from garant.events import Check, CheckOptions, TargetConfigured
+from shared.locations.monitors import MONITOR_CHECK
 from shared.requests.status.checks import ProbeCheck
 from shared.targets import check_options as rules
 
@@ -17,11 +18,18 @@ _MAX_OPTIONS_BYTES = 500_000
 """Of all checks of a target, which share one Kafka record."""
 
 
+def has_checks(checks: Iterable[Check]) -> bool:
+    """False for the checks of a target that only other monitors watch."""
+    return any(one.check != MONITOR_CHECK for one in checks)
+
+
 def merge_checks(
     asked: list[ProbeCheck], before: TargetConfigured | None
 ) -> tuple[tuple[Check, ...], tuple[CheckOptions, ...]]:
     """The checks and options of an event. A client that knows of no options leaves them as they were
     `before`. Raises InvalidRequest."""
+    if not asked:
+        return (Check(MONITOR_CHECK, required=True),), ()
     kept = {one.check: one for one in before.options} if before else {}
     if before is not None:
         _check_nothing_is_lost(asked, before)
@@ -71,7 +79,7 @@ def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) ->
     """The checks as the API answers, and takes them again. What is stored is not judged again."""
     by_name = {one.check: one for one in options}
     described = []
-    for check in checks:
+    for check in (one for one in checks if one.check != MONITOR_CHECK):
         own = by_name.get(check.check)
         path, given = (own.path, _options_of(own)) if own else (None, None)
         described.append(

@@ -31,9 +31,11 @@ from services.status.site.model import Figure
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
+from services.status.targets.target_locations import kafka_locations, without_monitors
 from services.status.targets.target_view import TargetView, TargetViews, page_components
 from shared.calendar import local_date
 from shared.clock import Clock
+from shared.locations.monitors import MONITOR_CHECK
 from shared.requests.status.targets import NewCorrection, NewTarget, TargetPage, TargetSettings, Trial
 from shared.targets.checks import TRIAL_PREFIX
 from shared.terms.versions import TermsVersions
@@ -70,31 +72,34 @@ def target_routes(
 
     async def configure(target: str, settings: TargetSettings) -> TargetResponse:
         _check_group(projection, settings.page_group)
+        if not settings.checks and (agents := without_monitors(projection.state, settings.locations)):
+            raise InvalidRequest(f"checks: add one for {agents[0]} to run; only other monitors need none")
         event = TargetConfigured(
             target=target,
             interval_s=settings.interval_s,
             confirm_down=settings.confirm_down,
             confirm_up=settings.confirm_up,
-            author=_author(),
+            author=request_author(),
             page_group=settings.page_group,
-            **_probed_fields(settings, _event_of(projection, target)),
+            **_probed_fields(settings, event_of(projection, target)),
         )
         check_timeouts(event)
-        if _event_of(projection, target) != event:
+        if event_of(projection, target) != event:
             await events.publish(event)
-            await confirm_applied(lambda: _event_of(projection, target) == event)
+            await confirm_applied(lambda: event_of(projection, target) == event)
         return respond(find(target))
 
     @routes.get("/probing")
     async def probing() -> ProbingResponse:
-        """The locations that report, the groups of the status page, and the number of targets by state."""
+        """The locations that report on Kafka, the groups of the status page, and the number of targets by
+        state. Added locations are left out, so that no target gets one by default."""
         states = dict.fromkeys(Condition, 0)
         for view in views.list_targets(clock()):
             states[view.condition] += 1
         return ProbingResponse(
             locations=[
                 LocationResponse(location=name, reported_at=format_instant(at))
-                for name, at in sorted(results.locations.items())
+                for name, at in sorted(kafka_locations(projection.state, results).items())
             ],
             groups=[GroupResponse(group=one.id, name=dict(one.name)) for one in projection.config.groups],
             states={condition.value: count for condition, count in states.items()},
@@ -111,10 +116,7 @@ def target_routes(
             view
             for view in listing(clock())
             if (page.state is None or view.condition == page.state)
-            and (
-                not page.q
-                or matches(page.q, f"{view.name} {view.target} {getattr(view.settings, 'host', '')}")
-            )
+            and (not page.q or matches(page.q, f"{view.name} {view.target} {view.host or ''}"))
         ]
         response.headers["Garant-Total"] = str(len(found))
         rows = list(enumerate(found, 1))[page.after : page.after + page.limit + 1]
@@ -170,8 +172,8 @@ def target_routes(
         """Ends the probing of a target, and takes it off the status page. Its history and credits stay."""
         _check_not_in_file(find(target))
         if target in projection.state.configured or target not in projection.state.removed:
-            await events.publish_removal(PROBE_TARGETS, target, _author())
-            await until_applied(lambda: _event_of(projection, target) is None)
+            await events.publish_removal(PROBE_TARGETS, target, request_author())
+            await until_applied(lambda: event_of(projection, target) is None)
         results.forget(target)
 
     @routes.post(
@@ -195,7 +197,7 @@ def target_routes(
             Instant(new.ends_at),
             new.state,
             new.reason,
-            _author(),
+            request_author(),
             Instant(now),
         )
         await events.publish(event)
@@ -206,20 +208,24 @@ def target_routes(
     @routes.post("/trials", status_code=201)
     async def begin_trial(new: Trial) -> TrialResponse:
         """Has each location probe something once, now. Nothing is saved; ask for the results after a
-        moment."""
-        trial = secrets.token_hex(8)
+        moment. Other monitors cannot be asked, and are left out."""
+        trial, agents = secrets.token_hex(8), without_monitors(projection.state, new.locations)
+        if not agents:
+            raise InvalidRequest("locations: only agents can try a target; choose one, or save it untried")
+        if not new.checks:
+            raise InvalidRequest("checks: add one to try")
         await events.publish(
             TargetConfigured(
                 target=TRIAL_PREFIX + trial,
                 interval_s=_TRIAL_INTERVAL_S,
                 confirm_down=1,
                 confirm_up=1,
-                author=_author(),
+                author=request_author(),
                 trial=True,
-                **_probed_fields(new),
+                **_probed_fields(new) | {"locations": tuple(dict.fromkeys(agents))},
             )
         )
-        return TrialResponse(trial=trial, results=[])
+        return TrialResponse(trial=trial, results=[], locations=list(dict.fromkeys(agents)))
 
     @routes.get("/trials/{trial}")
     async def show_trial(trial: _TrialId) -> TrialResponse:
@@ -229,16 +235,18 @@ def target_routes(
     return routes
 
 
-def _author() -> str:
+def request_author() -> str:
     """Who sent this request; "api" for a program that names nobody."""
     return current_author() or "api"
 
 
 def _probed_fields(trial: Trial, before: TargetConfigured | None = None) -> dict[str, Any]:
+    if trial.checks and trial.host is None:
+        raise InvalidRequest("host: the checks need a host name or an address")
     checks, options = merge_checks(trial.checks, before)
     return {
         "name": trial.name,
-        "host": trial.host,
+        "host": trial.host if trial.checks else MONITOR_CHECK,  # the event must have one
         "checks": checks,
         "locations": tuple(dict.fromkeys(trial.locations)),
         "options": options,
@@ -276,7 +284,8 @@ def _uptime(figure: Figure) -> dict[str, Any]:
     return {"uptime_percent": figure.uptime_percent, "down_ms": figure.down_ms}
 
 
-def _event_of(projection: PageProjection, target: str) -> TargetConfigured | None:
+def event_of(projection: PageProjection, target: str) -> TargetConfigured | None:
+    """How staff have configured a target; None if they have not."""
     known = projection.state.configured.get(target)
     return known.event if known else None
 
@@ -295,7 +304,7 @@ def _target_fields(
     return {
         "target": view.target,
         "name": view.name,
-        "host": own and own.event.host,
+        "host": view.host,
         "source": view.source,
         "state": view.condition.value,
         "since": view.since,

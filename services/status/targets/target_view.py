@@ -23,6 +23,7 @@ from services.status.history.projection import ConfiguredTarget, PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
 from services.status.site.model import Component, Month
+from services.status.targets.checks import has_checks
 from services.status.targets.latest_results import LatestResults, Results, find_ahead
 from shared.clock import Clock
 from shared.targets.checks import TRIAL_PREFIX
@@ -50,6 +51,11 @@ class TargetView(Struct, frozen=True):
     @property
     def name(self) -> str:
         return self.settings.name if self.settings else self.target
+
+    @property
+    def host(self) -> str | None:
+        """None where only the agents' file has it, and for a target without checks."""
+        return getattr(self.settings, "host", None) if has_checks(self.checks) else None
 
     @property
     def checks(self) -> tuple[Check, ...]:

@@ -27,8 +27,10 @@ class Trial(BaseModel):
     name: Annotated[str, AfterValidator(_one_line)] = Field(
         max_length=200, description="As customers know it"
     )
-    host: HostText = Field(description="Host name or address")
-    checks: list[ProbeCheck] = Field(min_length=1, max_length=MAX_CHECKS)
+    host: HostText | None = Field(default=None, description="Host name or address, which checks need")
+    checks: list[ProbeCheck] = Field(
+        default=[], max_length=MAX_CHECKS, description="None are needed if all locations are other monitors"
+    )
     locations: list[Annotated[str, Field(pattern=f"^{TARGET}$")]] = Field(
         min_length=1, max_length=MAX_LOCATIONS, description="Where agents probe it from"
     )

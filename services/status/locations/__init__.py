@@ -1,0 +1,1 @@
+"""The agents and other monitors that report over HTTPS, as staff see and change them."""

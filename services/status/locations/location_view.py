@@ -1,0 +1,119 @@
+"""An added location as staff see it: whether it calls, its targets, and what a monitor has reported."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Any
+
+from garant.client.status.locations import RemoteLocation, RemoteLocationDetails
+from garant.events import LocationConfigured, LocationHeard, MonitorReported, TargetConfigured
+from garant.time import MINUTE, SECOND
+from services.status.history.projection import PageProjection
+from services.status.history.target_history import TargetHistory
+from services.status.locations.suggestions import suggest_corrections
+from services.status.targets.target_locations import without_monitors
+from shared.locations.heard import HeardLocations
+from shared.locations.monitors import explain_silence, is_down, match_names, vote
+
+AGENT_SILENT_MS = 5 * MINUTE
+
+
+class LocationViews:
+    """Whoever calls it must run in the projection's thread. Times are in ms."""
+
+    def __init__(self, projection: PageProjection, heard: HeardLocations) -> None:
+        self._projection, self.heard = projection, heard
+
+    @property
+    def unreadable(self) -> str:
+        """Why it is unknown what the locations have reported; empty if it is known."""
+        return self.heard.problem or ("" if self.heard.is_read else "the topic is still being read")
+
+    def targets_of(self, name: str) -> dict[str, TargetConfigured]:
+        """The targets that are assigned to a location, by id."""
+        configured = self._projection.state.configured
+        return {target: one.event for target, one in configured.items() if name in one.event.locations}
+
+    def steady_voters(self, target: TargetConfigured) -> list[str]:
+        """The target's locations whose "up" counts as a vote."""
+        state = self._projection.state
+        agents = without_monitors(state, target.locations)
+        return [
+            name
+            for name in target.locations
+            if name in agents
+            or vote(state.locations[name], "", None, has_outage=False, has_agents=bool(agents))[0] == "up"
+        ]
+
+    def _could_tie(self, target: TargetConfigured) -> bool:
+        # A monitor that votes only during an outage makes the number of votes even, either then or otherwise.
+        voters = len(self.steady_voters(target))
+        return voters % 2 == 0 or voters < len(target.locations)
+
+    def describe(self, location: LocationConfigured, now: int) -> RemoteLocation:
+        """The location as a list shows it. While its calls cannot be read, it counts as silent."""
+        heard = self.heard.last_call(location) or LocationHeard(location.location)
+        targets = self.targets_of(location.location)
+        # The receiver passes on a call up to a minute late.
+        is_overdue = explain_silence(location, heard, now - MINUTE) or (
+            not location.monitor and now - (heard.at or 0) > AGENT_SILENT_MS
+        )
+        state = "new" if heard.at is None else "silent" if is_overdue else "reporting"
+        unknown = self.unreadable and f"Its calls cannot be read from Kafka: {self.unreadable}"
+        return RemoteLocation(
+            location=location.location,
+            monitor=location.monitor,
+            trusted=location.trusted,
+            silent_after_minutes=location.silent_after_s and location.silent_after_s // 60,
+            state="silent" if unknown else state,
+            heard_at=heard.at,
+            reported_at=heard.reported_at,
+            problem=unknown or heard.problem,
+            problem_at=now if unknown else heard.problem_at,
+            targets=sorted(targets),
+            tied_targets=sorted(name for name, one in targets.items() if self._could_tie(one)),
+            author=location.author,
+            added_at=location.added_at,
+        )
+
+    def describe_fully(self, location: LocationConfigured, now: int) -> RemoteLocationDetails:
+        """The location with a monitor's names, and the corrections that its calls suggest."""
+        alerts, targets = self.heard.alerts(location).values(), self.targets_of(location.location)
+        matched = match_names({one.name for one in alerts}, location, targets)
+        by_name, by_target = defaultdict[str, list[MonitorReported]](list), defaultdict[str, Any](list)
+        for alert in sorted(alerts, key=lambda one: -one.changes[-1].received_at):
+            by_name[alert.name].append(alert)
+            if alert.name in matched:
+                by_target[matched[alert.name]].append(alert)
+        histories = self._projection.state.targets
+        suggestions = [
+            {**span._asdict(), "location": location.location, "target": target}
+            for target, own in by_target.items()
+            for span in suggest_corrections(
+                location,
+                own,
+                histories.get(target, TargetHistory()),
+                targets[target].interval_s * SECOND,
+                now,
+            )
+        ]
+        names = [_describe_name(location, own, matched.get(name)) for name, own in by_name.items()]
+        details = {"names": names, "suggestions": sorted(suggestions, key=lambda one: -one["ends_at"])}
+        return RemoteLocationDetails.model_validate(self.describe(location, now).model_dump() | details)
+
+
+def _describe_name(
+    location: LocationConfigured, alerts: list[MonitorReported], target: str | None
+) -> dict[str, Any]:
+    """A name is down while any of its `alerts` is. The first of them has arrived last."""
+    name, last = alerts[0].name, [one.changes[-1] for one in alerts]
+    outages = [one.changes[-1].at for one in alerts if is_down(one, location)]
+    ends = (one.at if one.state == "up" else location.cleared.get(name, 0) for one in last)
+    state, since = ("down", min(outages)) if outages else ("up", max(ends))
+    return {
+        "name": name,
+        "target": target,
+        "state": state,
+        "since": since,
+        "received_at": last[0].received_at,
+    }

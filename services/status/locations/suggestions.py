@@ -1,0 +1,50 @@
+"""The corrections that a monitor's late and lost calls suggest. Times are in ms."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from garant.events import LocationConfigured, MonitorReported
+from garant.time import MINUTE
+from services.sla.projections.measures.timeline import TimelineState, spans_between
+from services.status.history.target_history import TargetHistory, is_corrected
+from shared.locations.monitors import LATE_MS, MissedSpan, find_missed_spans
+
+_SAME_CHANGE_MS = 10 * MINUTE
+"""Other locations can have noticed a change this long before the monitor did."""
+
+
+def suggest_corrections(
+    location: LocationConfigured,
+    alerts: Sequence[MonitorReported],
+    history: TargetHistory,
+    interval_ms: int,
+    now: int,
+) -> Iterator[MissedSpan]:
+    """The spans that the `alerts` about one target have missed, and that staff have yet to decide on."""
+    timeline = replace(history.timeline, through=now)  # an unchanged state is confirmed only once an hour
+    for alert in alerts:
+        for span in find_missed_spans(alert, location.added_at, interval_ms):
+            start, end = span.starts_at, span.ends_at
+            if start is None:
+                call_before = max((one.received_at for one in alert.changes if one.at < end), default=0)
+                if call_before <= location.cleared.get(alert.name, -1) <= end:
+                    continue
+                start = max(end - _SAME_CHANGE_MS, call_before + interval_ms)
+            if start >= end or span.id in location.dismissed or is_corrected(history, start, end):
+                continue
+            # The end of one alert says nothing about the target while another alert lasts.
+            if span.state == "up" and any(_was_down(one, start, end) for one in alerts if one is not alert):
+                continue
+            states = spans_between(timeline, start, end, lambda _: 0)
+            agreeing = (TimelineState[span.state.upper()], TimelineState.NO_DATA)
+            otherwise_ms = sum(until - since for since, until, state in states if state not in agreeing)
+            if otherwise_ms >= (end - start if span.starts_at is None else LATE_MS):
+                yield span
+
+
+def _was_down(alert: MonitorReported, start: int, end: int) -> bool:
+    at_start = [one for one in alert.changes if one.at <= start][-1:]
+    return any(one.state == "down" for one in alert.changes if one in at_start or start < one.at < end)

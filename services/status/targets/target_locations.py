@@ -1,0 +1,24 @@
+"""The locations of a target: agents on Kafka, and the agents and monitors that staff have added."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from garant.time import MINUTE
+from services.status.history.projection import ProjectionState
+from services.status.targets.latest_results import LatestResults
+
+
+def without_monitors(state: ProjectionState, locations: Iterable[str]) -> tuple[str, ...]:
+    """The locations among `locations` that run Garant's checks."""
+    return tuple(one for one in locations if not (one in state.locations and state.locations[one].monitor))
+
+
+def kafka_locations(state: ProjectionState, results: LatestResults) -> dict[str, int]:
+    """The locations that publish on Kafka themselves, each with its latest slot (ms). The last results of a
+    removed location do not make it one of them."""
+    return {
+        name: slot
+        for name, slot in results.locations.items()
+        if name not in state.locations and slot > state.former_locations.get(name, 0) + MINUTE
+    }
