@@ -22,7 +22,8 @@ from cli.local.ports import free_port
 from garant.events import CheckOutcome
 from garant.time import MINUTE, Instant, parse_instant
 from services.probe.checks.check_result import SlotResults
-from services.probe.results.publisher import Publisher, encode_record
+from services.probe.results.publisher import Publisher
+from services.probe.results.records import encode_record
 from services.probe.results.spool import Spool
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

@@ -26,7 +26,8 @@ from services.probe.agent import Agent
 from services.probe.configuration.agents_file import Configuration
 from services.probe.metrics import Metrics
 from services.probe.results.outbox import Outbox
-from services.probe.results.publisher import Publisher, encode_record
+from services.probe.results.publisher import Publisher
+from services.probe.results.records import encode_record
 from services.probe.results.spool import Spool
 from shared.settings import KafkaSettings
 

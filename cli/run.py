@@ -16,6 +16,7 @@ from typing import Any
 
 import click
 
+from cli.run_agent import agent
 from shared.runtime import logs
 from shared.runtime.optional_imports import hide_package
 from shared.runtime.shared_process import SHARING_SERVICES, serve_together
@@ -66,6 +67,9 @@ def probe(config: Path, locations: tuple[str, ...], port: int, host: str) -> Non
 
     _identify("probe", "+".join(locations), traced=False)
     asyncio.run(serve(config, locations, host, port))
+
+
+app.add_command(agent)
 
 
 def _add_service(service: str, what: str, package: str = "") -> None:

@@ -23,7 +23,7 @@ from garant.errors import OperatorError
 from garant.events import CheckOutcome, ProbeResult, TargetDeclared
 from garant.events.codec import Undecodable, decode_event
 from services.probe.checks.check_result import SlotResults
-from services.probe.results.publisher import WaitingEvent, encode_record
+from services.probe.results.records import WaitingEvent, encode_record
 from services.probe.results.spool import Spool, has_unconverted_records, split_records
 from shared.security.private_files import make_private_folder, write_atomically
 

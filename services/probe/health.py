@@ -15,6 +15,7 @@ from garant.client.conditions import ConditionCase
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.prometheus.request_feed import RequestFeed
+from services.probe.remote.client import ReceiverClient
 from services.probe.results.outbox import Outbox
 from shared.clock import wall_clock
 from shared.conditions.declarations import Finding
@@ -27,10 +28,14 @@ _STUCK_AFTER_S = 10.0
 
 
 def application(
-    agent: Agent, outbox: Outbox, metrics: Metrics, requests: RequestFeed | None = None
+    agent: Agent,
+    outbox: Outbox,
+    metrics: Metrics,
+    requests: RequestFeed | None = None,
+    receiver: ReceiverClient | None = None,
 ) -> Starlette:
     """Returns the application. /live is 503 once the agent has stood still for 10 s, /ready while results
-    can neither be published nor written to disk."""
+    can neither be published nor written to disk. `state.conditions` is its ConditionWatch."""
 
     metrics.agent.info({"location": agent.location})
     counted = {metrics.dropped: 0, metrics.torn: 0}
@@ -48,10 +53,11 @@ def application(
     async def ready(_: Request) -> Response:
         disk = outbox.spool.disk_error
         is_ready = not outbox.away or disk is None
+        kafka = "away" if outbox.away else "answers" if outbox.delivered else "not tried yet"
         body = {
             "ready": is_ready,
             "location": agent.location,
-            "kafka": "away" if outbox.away else "answers" if outbox.delivered else "not tried yet",
+            **({"receiver": receiver.status} if receiver else {"kafka": kafka}),
             "waiting": outbox.waiting,
             "disk": disk or "works",
         }
@@ -68,7 +74,7 @@ def application(
         count(metrics.dropped, outbox.spool.dropped + outbox.overflowed)
         count(metrics.torn, outbox.spool.torn)
         metrics.request_problems.set(len(requests.problems or ()) if requests else 0)
-        metrics.kafka_away.set(outbox.away)
+        (metrics.receiver_away if receiver else metrics.kafka_away).set(outbox.away)
 
     async def find_conditions() -> list[Finding]:
         update_metrics()
@@ -88,7 +94,9 @@ def application(
 
     conditions = ConditionWatch("probe", metrics.registry, list, find_conditions)
     routes = {"/live": live, "/ready": ready, "/metrics": read_metrics, "/conditions": conditions.respond}
-    return Starlette(routes=[Route(path, answer) for path, answer in routes.items()])
+    app = Starlette(routes=[Route(path, answer) for path, answer in routes.items()])
+    app.state.conditions = conditions
+    return app
 
 
 def server(app: Starlette) -> Server:

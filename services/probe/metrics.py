@@ -67,6 +67,7 @@ class Metrics:
             "garant_probe_spool_torn_records", "Damaged records in the spool that were left out."
         )
         self.kafka_away = gauge("garant_probe_kafka_away", "1 while Kafka does not answer.")
+        self.receiver_away = gauge("garant_probe_receiver_away", "1 while the receiver takes no results.")
         self.prometheus_queries = counter(
             "garant_probe_prometheus_queries",
             "Queries to the location's Prometheus, by whether they succeeded or failed.",

@@ -816,7 +816,11 @@ NAMES: dict[str, dict[str, str]] = {
         "services.probe.checks.tcp": "Tcp",
         "services.probe.checks.web.config": "Http Texts",
     },
+    "services.probe.configuration.configured_targets": {
+        "services.probe.configuration.target_reader": "TargetReader"
+    },
     "services.probe.configuration.prometheus": {"services.probe.checks.fields": "Query"},
+    "services.probe.results.publisher": {"services.probe.results.records": "encode_record"},
     "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
     "services.sla.checkpoints.contents": {

@@ -7,10 +7,8 @@ import asyncio
 from contextlib import suppress
 from importlib.metadata import version
 from shutil import disk_usage
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from aiokafka import AIOKafkaConsumer, TopicPartition
-from aiokafka.errors import IllegalStateError, KafkaError
 from prometheus_client import (
     REGISTRY,
     CollectorRegistry,
@@ -23,6 +21,9 @@ from prometheus_client import (
 from shared.security.certificate_watch import ENDS_AT, EXPIRING
 from shared.settings import HomeSettings, KafkaSettings
 from shared.topics import Topic
+
+if TYPE_CHECKING:  # an agent over HTTPS does without the library
+    from aiokafka import AIOKafkaConsumer, TopicPartition
 
 _TIMEOUT_S = 2.0
 """Whoever asks for metrics does not wait for long."""
@@ -60,6 +61,8 @@ async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition,
     broker does not answer in time, returns what came with the last records. That also knows of the records
     that wait behind a transaction which stays open.
     """
+    from aiokafka.errors import KafkaError
+
     partitions = consumer.assignment() if consumer else ()
     if consumer is None or not partitions:
         return {}
@@ -76,6 +79,8 @@ async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition,
 async def update_lag(gauge: Gauge, subscriber: Any, kafka: KafkaSettings, topics: tuple[Topic, ...]) -> None:
     """Sets `gauge` to the number of records of each of `topics` that this instance has still to read. Counts
     only the partitions that it has: the other instances report theirs."""
+    from aiokafka.errors import IllegalStateError
+
     names = {kafka.topic(topic): topic.name for topic in topics}
     lag = dict.fromkeys(names.values(), 0)
     consumer = subscriber.consumer

@@ -9,7 +9,6 @@ from functools import partial
 from itertools import cycle
 from pathlib import Path
 
-from shared.kafka.security import tls_context
 from shared.security.certificate_sources import (
     CertificateFile,
     CertificateSource,
@@ -42,6 +41,8 @@ def list_common_sources(
 
 
 def _list_kafka(kafka: KafkaSettings) -> Iterator[CertificateSource]:
+    from shared.kafka.security import tls_context  # an agent over HTTPS does without the library
+
     if kafka.ca_file is not None:
         yield CertificateFile("GARANT_KAFKA_CA_FILE", kafka.ca_file)
     if kafka.cert_file is not None:

@@ -18,7 +18,7 @@ from garant.events import CheckOutcome, ProbeEvent, ProbeResults, TargetDeclared
 from garant.events.codec import decode_probe_event
 from garant.time import SECOND, Instant
 from services.probe.checks.check_result import SlotResults
-from services.probe.results.publisher import WaitingEvent, decode_record, encode_record
+from services.probe.results.records import WaitingEvent, decode_record, encode_record
 from services.probe.results.spool import Spool
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings

@@ -18,7 +18,7 @@ from cli.local.ports import free_port
 from garant.errors import OperatorError
 from garant.events import TargetDeclared
 from garant.events.codec import encode
-from services.probe.results.publisher import WaitingEvent, decode_record
+from services.probe.results.records import WaitingEvent, decode_record
 from services.probe.results.spool import Spool
 from shared.settings import KafkaSettings
 from tests.format1.old_installation import unpack_home

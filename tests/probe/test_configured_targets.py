@@ -15,7 +15,8 @@ from garant.events import Check, CheckOutcome, ProbeResults, TargetConfigured, T
 from garant.events.codec import Undecodable, decode_probe_event, decode_target, encode
 from services.probe.check_runner import check_once
 from services.probe.configuration.agents_file import Configuration, parse
-from services.probe.configuration.configured_targets import TargetReader, merge_targets
+from services.probe.configuration.configured_targets import merge_targets
+from services.probe.configuration.target_reader import TargetReader
 from services.probe.results.declarations import Declarations
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings

@@ -19,7 +19,7 @@ import pytest
 from cli.local.ports import free_port
 from garant.events import ProbeResults, TargetDeclared
 from garant.events.codec import decode_probe_event, encode
-from services.probe.results.publisher import WaitingEvent, decode_record
+from services.probe.results.records import WaitingEvent, decode_record
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings

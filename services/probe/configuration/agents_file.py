@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, Field, model_validator
+from pydantic import AfterValidator, Field, create_model, model_validator
 
 from garant.events import MAX_CHECKS, MAX_LOCATIONS
 from services.probe.checks.addresses import Allowance
@@ -48,6 +48,7 @@ def _word(value: str) -> str:
 
 Name = Annotated[str, AfterValidator(_one_line)]
 Word = Annotated[str, AfterValidator(_word)]
+_Locations = Annotated[tuple[Word, ...], Field(strict=False), AfterValidator(_not_empty)]
 
 
 class Target(StrictModel):
@@ -118,7 +119,7 @@ class References(StrictModel):
 
 
 class SpoolLimits(StrictModel):
-    """How many results wait on disk while Kafka is away. Beyond either limit the oldest are dropped."""
+    """How many results wait on disk while the server is away. Beyond either limit the oldest go."""
 
     max_mb: Annotated[int, between(1, 1_000_000)] = 512
     max_days: Annotated[float, between(0.01, 400)] = 14.0
@@ -127,13 +128,13 @@ class SpoolLimits(StrictModel):
 class Configuration(StrictModel):
     """The whole file, which is the same for every location."""
 
-    locations: Annotated[tuple[Word, ...], Field(strict=False), AfterValidator(_not_empty)]
+    locations: _Locations
     allow: Annotated[tuple[Allowance, ...], Field(strict=False)] = ()
     references: References = References()
     spool: SpoolLimits = SpoolLimits()
     concurrency: Annotated[int, between(1, 50_000)] = 2_000
     targets: Annotated[tuple[Target, ...], Field(strict=False)] = ()
-    """There may be none: those that are configured in the console come from Kafka."""
+    """There may be none: those that are configured in the console come from the server."""
     prometheus: Annotated[tuple[PrometheusLocation, ...], Field(strict=False)] = ()
     """The locations whose agents read a Prometheus instead of probing."""
 
@@ -217,15 +218,20 @@ def _by_location_count(configuration: Configuration) -> dict[int, list[str]]:
     return names
 
 
-def load(path: Path) -> Configuration:
-    """Reads the configuration file `path`. Raises ConfigurationInvalid with every mistake in it."""
-    return parse(read_file(path), path.name)
+def load(path: Path, location: str | None = None) -> Configuration:
+    """Reads the configuration file `path`, in which `locations` may be left out if `location` is given.
+    Raises ConfigurationInvalid with every mistake in it."""
+    return parse(read_file(path), path.name, location)
 
 
-def parse(text: str, name: str) -> Configuration:
+def parse(text: str, name: str, location: str | None = None) -> Configuration:
     """Reads a configuration from `text`, the content of a file called `name`. Raises ConfigurationInvalid."""
+    model, expected = Configuration, "`locations:` and `targets:`"
+    if location is not None:
+        model = create_model("Configuration", __base__=model, locations=(_Locations, (location,)))
+        expected = "at least `allow: []`"
     try:
-        return parse_model(Configuration, text, name, "`locations:` and `targets:`", _explain)
+        return parse_model(model, text, name, expected, _explain)
     except ConfigurationInvalid as error:
         mistakes = [hide_header_values(one, text) for one in error.mistakes]
     raise ConfigurationInvalid(mistakes)  # outside the handler, so that no traceback has the original

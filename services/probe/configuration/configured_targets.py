@@ -1,32 +1,24 @@
-"""The targets that staff have configured in the console: read from `probe.targets`, and kept on disk, so that
-an agent that starts while Kafka is away probes them all the same."""
+"""The targets that staff have configured in the console. They are kept on disk, so that an agent that starts
+while the server is away probes them all the same."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import aclosing
+from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
 import structlog
-from msgspec.structs import replace
 
 from garant.events import Check, CheckOptions, TargetConfigured
-from garant.events.codec import Undecodable, decode_configuration, decode_target, encode
+from garant.events.codec import Undecodable, decode_target, encode
 from services.probe.checks.web.config import Http
 from services.probe.configuration.agents_file import Configuration, Target
-from shared.kafka.reconnect import Reconnector
-from shared.kafka.whole_topic import follow_whole_topic
 from shared.locations.monitors import MONITOR_CHECK
 from shared.security.private_files import write_atomically
-from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX, parse_check
-from shared.topics import PROBE_TARGETS
 
 log = structlog.get_logger()
-
-_RETRY_S = 2.0
 
 
 class _ConfiguredHttp(Http):
@@ -93,76 +85,20 @@ def _read_check(check: Check, options: CheckOptions | None) -> Http | dict[str, 
     return http
 
 
-class TargetReader:
-    """`targets` by id, at first those of the last run. `on_change` is called once they have been read,
-    and when they change; `on_trial` for each target that is to be tried now: a trial, and each that was added
-    or changed."""
+def read_kept_targets(path: Path) -> dict[str, TargetConfigured]:
+    """The targets that `keep_targets` wrote, by id; none if the file is missing or damaged."""
+    try:
+        return {event.target: event for event in map(decode_target, path.read_bytes().splitlines())}
+    except FileNotFoundError:
+        pass
+    except (OSError, Undecodable) as error:
+        log.warning("targets.unreadable", file=path.name, reason=str(error), next="fetches them again")
+    return {}
 
-    def __init__(
-        self,
-        kafka: KafkaSettings,
-        path: Path,
-        on_change: Callable[[], None],
-        on_trial: Callable[[TargetConfigured], None],
-    ) -> None:
-        self._kafka, self._path = kafka, path
-        self._on_change, self._on_trial = on_change, on_trial
-        self._reconnector = Reconnector(
-            kafka,
-            _RETRY_S,
-            lambda why: log.warning("targets.kafka_away", reason=why, targets="stay as they are"),
-        )
-        self.is_read = False
-        self.targets: Mapping[str, TargetConfigured] = {}
-        try:
-            events = [decode_target(line) for line in path.read_bytes().splitlines()]
-            self.targets = {event.target: event for event in events}
-        except FileNotFoundError:
-            pass
-        except (OSError, Undecodable) as error:
-            log.warning("targets.unreadable", file=path.name, reason=str(error), next="reads them from Kafka")
 
-    async def run(self) -> None:
-        """Follows the topic until it is cancelled. While Kafka is away the targets stay as they are."""
-        await self._reconnector.run(self._follow)
-
-    async def _follow(self) -> None:
-        known: dict[str, TargetConfigured] = {}
-        is_news = False
-        async with aclosing(follow_whole_topic(self._kafka, PROBE_TARGETS, "garant-probe")) as batches:
-            async for records in batches:
-                self._reconnector.recovered()
-                for record in records:
-                    self._apply(known, record.key or b"", record.value or b"", is_trial_due=is_news)
-                is_news = True
-                if known != self.targets or not self.is_read:
-                    self.is_read = True
-                    await self._replace(dict(known))
-
-    def _apply(
-        self, known: dict[str, TargetConfigured], key: bytes, value: bytes, *, is_trial_due: bool
-    ) -> None:
-        if not value:
-            known.pop(key.decode(errors="replace"), None)
-            return
-        try:
-            event = decode_configuration(value)
-        except Undecodable as error:
-            log.error("target.undecodable", reason=str(error))
-            return
-        if not isinstance(event, TargetConfigured):
-            return
-        if not event.trial:
-            known[event.target] = event
-            event = replace(event, target=TRIAL_PREFIX + event.target)  # seen before its first slot
-        if is_trial_due:
-            self._on_trial(event)
-
-    async def _replace(self, targets: Mapping[str, TargetConfigured]) -> None:
-        self.targets = targets
-        self._on_change()
-        try:
-            data = b"".join(encode(event) + b"\n" for event in targets.values())
-            await asyncio.to_thread(write_atomically, self._path, data)
-        except OSError as error:
-            log.error("targets.not_kept", reason=error.strerror)
+async def keep_targets(path: Path, targets: Iterable[TargetConfigured]) -> None:
+    """Writes the targets to `path` for the next start. A failure is only logged."""
+    try:
+        await asyncio.to_thread(write_atomically, path, b"".join(encode(one) + b"\n" for one in targets))
+    except OSError as error:
+        log.error("targets.not_kept", reason=error.strerror)

@@ -16,7 +16,8 @@ from garant.events import AgentCondition, CheckOutcome, LocationConfigured, Loca
 from garant.time import MINUTE, SECOND, Instant, format_instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.receiver.assignments import Assignments, declare_target
-from services.probe.results.publisher import Publisher, WaitingEvent
+from services.probe.results.publisher import Publisher
+from services.probe.results.records import WaitingEvent
 from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock
 from shared.clock import Clock
 from shared.kafka.permissions import explain_error

@@ -1,4 +1,4 @@
-"""Delivers results to Kafka in order: directly while it answers, through the spool on disk while it does not.
+"""Delivers results in order: directly while the server answers, through the spool on disk while it does not.
 
 One group of records is on its way at a time. If it is not acknowledged within a second, it is written to disk
 as well, and everything that follows goes behind it until the spool is empty again. So a record may be sent
@@ -21,28 +21,31 @@ log = structlog.get_logger()
 _PATIENCE_S = 1.0
 _SPOOL_EVERY_S = 0.2
 _RETRY_S = 1.0
+Send = Callable[[Sequence[bytes]], Awaitable[None]]
 
 
 class Outbox:
-    """`put` takes records in order; `run` delivers them with `send`, which raises if it cannot."""
+    """`put` takes records in order; `run` delivers them with `send`, which raises if it cannot. The log
+    calls the server `receiving`."""
 
     def __init__(
         self,
-        send: Callable[[Sequence[bytes]], Awaitable[None]],
+        send: Send,
         spool: Spool,
         *,
         group: int = 500,
         max_fresh: int = 200_000,
         retry_s: float = _RETRY_S,
+        receiving: str = "kafka",
     ) -> None:
         self.delivered = 0
         """Results acknowledged so far."""
         self.overflowed = 0
         """Results dropped because the disk did not work and memory was full."""
         self.away = False
-        """Whether Kafka does not answer, so that results go to the spool."""
+        """Whether the server does not answer, so that results go to the spool."""
         self.spool = spool
-        self._send = send
+        self._send, self._receiving = send, receiving
         self._group = group
         self._max_fresh = max_fresh
         self._retry_s = retry_s
@@ -137,10 +140,10 @@ class Outbox:
 
     def _note_away(self, reason: str) -> None:
         if not self.away:
-            log.warning("outbox.kafka_away", reason=reason, results="wait on disk, in order")
+            log.warning(f"outbox.{self._receiving}_away", reason=reason, results="wait on disk, in order")
         self.away = True
 
     def _note_back(self) -> None:
         if self.away:
-            log.warning("outbox.kafka_back", waiting=self.waiting)
+            log.warning(f"outbox.{self._receiving}_back", waiting=self.waiting)
         self.away = False

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import zlib
-from binascii import a2b_base64, b2a_base64
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager
-from typing import Any, TypeAlias
 
 import structlog
 from faststream.kafka import KafkaBroker
 
 from garant.errors import OperatorError
 from garant.events import Event, LocationEvent, ProbeResults, RequestsCounted, TargetDeclared
-from garant.events.codec import encode, encode_state, state_decoder
-from services.probe.checks.check_result import SlotResults
+from garant.events.codec import encode
+from services.probe.results.records import WaitingEvent, decode_record
 from shared.clock import wall_clock
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import (
@@ -37,25 +34,6 @@ from shared.topics import PROBE_LOCATIONS, PROBE_RESULTS, UPTIME_CHANGES, key_of
 log = structlog.get_logger()
 
 _COUNTS_WITHIN_S = 30.0
-
-WaitingEvent: TypeAlias = TargetDeclared | SlotResults
-"""What the outbox delivers. Results are divided among partitions only when they are sent, because an agent
-that starts without Kafka does not know how many there are."""
-
-
-def encode_record(event: WaitingEvent) -> bytes:
-    """Encodes an event for the outbox, in one line: the number of its results, and the event, compressed."""
-    results = max(1, len(event.results)) if isinstance(event, SlotResults) else 1
-    return b"%d %b" % (results, b2a_base64(zlib.compress(encode_state(event), 1), newline=False))
-
-
-def decode_record(record: bytes) -> WaitingEvent:
-    """Decodes what `encode_record` made."""
-    event: WaitingEvent = _decoder.decode(zlib.decompress(a2b_base64(record.partition(b" ")[2])))
-    return event
-
-
-_decoder: Any = state_decoder(WaitingEvent)  # type: ignore[arg-type]
 
 
 class Publisher:

@@ -1,0 +1,50 @@
+"""`garant run agent`. It has a module of its own because the wheel that the receiver hands out has this
+command alone, as `garant-agent`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from importlib.metadata import version
+from pathlib import Path
+
+import click
+
+from garant.errors import OperatorError
+from shared.runtime import logs
+from shared.runtime.stop_signal import stop_deadline
+
+
+@click.command()
+@click.argument("url")
+@click.option("--config", type=click.Path(path_type=Path), help="This machine's own agents' file.")
+@click.option(
+    "--allow",
+    type=click.Choice(["private", "loopback"]),
+    multiple=True,
+    help="Also probe such addresses; may be repeated.",
+)
+@click.option(
+    "--port", type=click.IntRange(1, 65_535), help="Port of /live, /ready and /metrics. Default: a free one."
+)
+def agent(url: str, config: Path | None, allow: tuple[str, ...], port: int | None) -> None:
+    """Probe targets from a location that needs only HTTPS.
+
+    URL is the receiver's. Set GARANT_AGENT_TOKEN to the token that the console gave for the location.
+    """
+    from services.probe.remote.client import ReceiverClient
+    from services.probe.remote_app import serve_remote
+
+    receiver = ReceiverClient(url, os.environ.get("GARANT_AGENT_TOKEN", "").strip())
+    logs.identify("garant-agent", receiver.location, version("garant"))
+    asyncio.run(serve_remote(receiver, config, allow, port or 0))
+
+
+def main() -> None:
+    """Runs `garant-agent`. An error that an operator can mend ends it with a message and exit status 1."""
+    try:
+        logs.configure()
+        with stop_deadline():
+            agent()
+    except (OperatorError, OSError) as error:
+        raise SystemExit(f"error: {error}") from None

@@ -1,0 +1,83 @@
+"""Follows the console's targets on `probe.targets`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import aclosing
+from pathlib import Path
+
+import structlog
+from msgspec.structs import replace
+
+from garant.events import TargetConfigured
+from garant.events.codec import Undecodable, decode_configuration
+from services.probe.configuration.configured_targets import keep_targets, read_kept_targets
+from shared.kafka.reconnect import Reconnector
+from shared.kafka.whole_topic import follow_whole_topic
+from shared.settings import KafkaSettings
+from shared.targets.checks import TRIAL_PREFIX
+from shared.topics import PROBE_TARGETS
+
+log = structlog.get_logger()
+
+_RETRY_S = 2.0
+
+
+class TargetReader:
+    """`targets` by id, at first those of the last run. `on_change` is called once they have been read,
+    and when they change; `on_trial` for each target that is to be tried now: a trial, and each that was added
+    or changed."""
+
+    def __init__(
+        self,
+        kafka: KafkaSettings,
+        path: Path,
+        on_change: Callable[[], None],
+        on_trial: Callable[[TargetConfigured], None],
+    ) -> None:
+        self._kafka, self._path = kafka, path
+        self._on_change, self._on_trial = on_change, on_trial
+        self._reconnector = Reconnector(
+            kafka,
+            _RETRY_S,
+            lambda why: log.warning("targets.kafka_away", reason=why, targets="stay as they are"),
+        )
+        self.is_read = False
+        self.targets = read_kept_targets(path)
+
+    async def run(self) -> None:
+        """Follows the topic until it is cancelled. While Kafka is away the targets stay as they are."""
+        await self._reconnector.run(self._follow)
+
+    async def _follow(self) -> None:
+        known: dict[str, TargetConfigured] = {}
+        is_news = False
+        async with aclosing(follow_whole_topic(self._kafka, PROBE_TARGETS, "garant-probe")) as batches:
+            async for records in batches:
+                self._reconnector.recovered()
+                for record in records:
+                    self._apply(known, record.key or b"", record.value or b"", is_trial_due=is_news)
+                is_news = True
+                if known != self.targets or not self.is_read:
+                    self.is_read, self.targets = True, dict(known)
+                    self._on_change()
+                    await keep_targets(self._path, known.values())
+
+    def _apply(
+        self, known: dict[str, TargetConfigured], key: bytes, value: bytes, *, is_trial_due: bool
+    ) -> None:
+        if not value:
+            known.pop(key.decode(errors="replace"), None)
+            return
+        try:
+            event = decode_configuration(value)
+        except Undecodable as error:
+            log.error("target.undecodable", reason=str(error))
+            return
+        if not isinstance(event, TargetConfigured):
+            return
+        if not event.trial:
+            known[event.target] = event
+            event = replace(event, target=TRIAL_PREFIX + event.target)  # seen before its first slot
+        if is_trial_due:
+            self._on_trial(event)

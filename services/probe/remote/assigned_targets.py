@@ -1,0 +1,32 @@
+"""Joins a target that the receiver has assigned with what the agent's own file says of it."""
+
+from __future__ import annotations
+
+import structlog
+
+from garant.events import TargetConfigured
+from services.probe.configuration.agents_file import Configuration, Target
+from services.probe.configuration.configured_targets import read_target
+from shared.targets.check_options import MAX_TIMEOUT_SHARE
+
+log = structlog.get_logger()
+
+
+def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target | None:
+    """The target as the agent probes it; None if it cannot. Where the file has a target of this id, its host
+    and checks replace the console's, so the server cannot have a secret header sent to another host."""
+    assigned = read_target(event)
+    own = next((one for one in file.targets if assigned and one.target == assigned.target), None)
+    if assigned is None or own is None:
+        return assigned
+    here, there = ([check.check for check in one.checks] for one in (own, assigned))
+    if set(here) != set(there):
+        advice = "only checks that both have are counted; give the target the same checks in both"
+        log.warning("target.checks_differ", target=own.target, file=here, console=there, what_to_do=advice)
+    # A check that outlasts the console's interval would skip every other slot of an outage.
+    most_s = assigned.interval_s * MAX_TIMEOUT_SHARE
+    checks = tuple(
+        one.model_copy(update={"timeout_s": most_s}) if (one.timeout_s or 0) > most_s else one
+        for one in own.checks
+    )
+    return assigned.model_copy(update={"host": own.host, "checks": checks, "query": own.query})
