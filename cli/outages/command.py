@@ -28,9 +28,10 @@ def import_outages(
 ) -> None:
     """Import a table of outages, and show the credits first.
 
-    FILE is CSV or xlsx with the columns target, start, end or duration, and reason; or a monitor's log of up
-    and down. Within the observed period its targets were up except for these outages. What Garant measured
-    and what people corrected is kept. Run it again to go on after an interruption.
+    FILE is CSV or xlsx with the columns target, start, end or duration, and reason; a monitor's log of up
+    and down; or the incidents of Better Stack, PagerDuty or Statuspage. Within the observed period its
+    targets were up except for these outages. What Garant measured and what people corrected is kept. Run it
+    again to go on after an interruption.
     """
     from cli.outages.review import review_and_import
     from services.sla.audit.outage_import.table import read_outages
@@ -41,4 +42,6 @@ def import_outages(
     data = file.read(MAX_TABLE_BYTES + 1)
     known = read_known_targets(STATUS)
     found = read_outages(data, period, check_zone(zone), named, known)
-    review_and_import(found.spans, ignored_columns=found.ignored_columns, known=known, **how)
+    review_and_import(
+        found.spans, ignored_columns=found.ignored_columns, notes=found.notes, known=known, **how
+    )

@@ -15,7 +15,7 @@ from garant.client import BILLING, STATUS, RequestRefused
 from garant.errors import OperatorError
 from garant.time import DAY, format_instant
 from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
-from services.sla.audit.outage_import.problems import ImportRefused
+from services.sla.audit.outage_import.problems import ImportRefused, Problem
 from services.sla.audit.outage_import.run import (
     ImportPreview,
     preview_correction,
@@ -41,6 +41,7 @@ def review_and_import(
     yes: bool,
     as_json: bool,
     ignored_columns: Sequence[str] = (),
+    notes: Sequence[Problem] = (),
     known: KnownTargets | None = None,
 ) -> None:
     """Prints what the import of `spans` does and the credits that follow, and imports them. The `known`
@@ -50,7 +51,7 @@ def review_and_import(
     kafka = reach_kafka()
     preview = preview_import(kafka, BILLING, spans, wall_clock())
     if not as_json:
-        _print_preview(preview, ignored_columns)
+        _print_preview(preview, ignored_columns, notes)
     is_published = bool(preview.plan.corrections) and not dry_run
     if is_published and not yes and not as_json and is_interactive():
         click.confirm("Import this history?", abort=True)
@@ -63,6 +64,7 @@ def review_and_import(
     if as_json:
         targets = [_target_as_json(each) for each in preview.plan.targets]
         fields = {"imported": is_published, "events": len(preview.plan.corrections), "targets": targets}
+        fields["notes"] = [note.message for note in notes]
         print_json({**fields, "ignored_columns": list(ignored_columns), **credits_as_json(preview.credits)})
     elif not preview.plan.corrections:
         click.echo("There is nothing to import.")
@@ -105,8 +107,10 @@ def _publish(plan: ImportPlan, author: str) -> None:
         ) from None
 
 
-def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> None:
+def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str], notes: Sequence[Problem]) -> None:
     print_plan(preview.plan, ignored_columns)
+    for note in notes:
+        click.echo(note.message)
     click.echo()
     print_credits(preview.credits)
 

@@ -140,6 +140,25 @@ def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console,
         expect(page.locator("#problems")).to_contain_text("shpo")
 
 
+def test_an_incident_that_is_still_open_today_is_pointed_out_and_imported(browser, start_console, topics):
+    status, today = FastAPI(), datetime.now(UTC)
+    status.add_api_route("/targets", lambda: [{"target": "open", "name": "Shop", "host": None}])
+    status.add_api_route("/imported-corrections", lambda: Response(status_code=204), methods=["POST"])
+    start = (today - timedelta(hours=5)).isoformat()
+    table = f"service_name,created_at,resolved_at,urgency\nShop,{start},,high\nShop,{start},,low"
+    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
+        page.goto("/sign-in?after=/targets/outages/import")
+        page.get_by_role("button", name="Olga").click()
+        page.get_by_label("Or type").fill(table)
+        page.get_by_label("Observed from").fill(str(today.date() - timedelta(days=9)))
+        page.get_by_label("Observed until").fill(str(today.date()))
+        page.get_by_label("Time zone").fill("UTC")
+        page.get_by_role("button", name="Preview credits").click()
+        expect(page.locator("#import-plan .note")).to_contain_text(["still open", "marked ‘low’"])
+        page.get_by_role("button", name="Import history").click()
+        expect(page.get_by_text("History imported.")).to_be_visible()
+
+
 def test_outages_can_be_typed_instead_of_a_file(browser, start_console, topics):
     status = FastAPI()
     status.add_api_route("/targets", lambda: [{"target": "typed", "name": "Shop", "host": None}])

@@ -12,10 +12,10 @@ from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
 from garant.errors import OperatorError
-from garant.events import SubscriptionStarted, TargetStateChanged
+from garant.events import SubscriptionStarted, TargetObserved, TargetStateChanged
 from garant.events.codec import decode_credit, decode_event
 from garant.money import Amount, format_amount
-from garant.time import parse_instant
+from garant.time import DAY, MINUTE, parse_instant
 from services.billing.api import build_api
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
@@ -134,6 +134,27 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
     assert (corrected.exit_code, corrected.stdout.splitlines()[0]) == (0, "target: shop")
     assert "cannot be shown" in corrected.stderr
     assert "GARANT_KAFKA_BOOTSTRAP" in refusal("target correct shop up", *SHORT, "--dry-run")
+
+
+def test_an_open_incident_ends_where_garant_measured_and_a_later_export_corrects_it(
+    billing, topics, tmp_path
+):
+    since = parse_instant("2025-10-30T00:00:00Z")
+    publish(topics, TargetStateChanged("shop", since, "up", since, ()), subscription(1, "shop"))
+    publish(topics, TargetObserved("shop", parse_instant("2025-11-02T00:00:00Z")))
+    file = tmp_path / "incidents.csv"
+    table = "name,status,started_at,resolved_at\nshop,{},2025-10-28T00:00:00Z,{}"
+    file.write_text(table.format("Started", "null"))
+    eventually(lambda: run("outage import", str(file), *PERIOD, "--dry-run").exit_code == 0)
+    assert "still open" in garant_json("outage import", str(file), *PERIOD, "--dry-run")["notes"][0]
+    shown = garant("outage import", str(file), *PERIOD)
+    assert "still open" in shown
+    assert "S-1" in shown
+
+    file.write_text(table.format("Resolved", "2025-10-28T00:05:00Z"))
+    mended = garant_json("outage import", str(file), *PERIOD)
+    assert (mended["notes"], mended["targets"][0]["replaced_ms"]) == ([], 2 * DAY - 5 * MINUTE)
+    assert [one["change"] for one in mended["credits"]] == ["withdrawn"]
 
 
 def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_correction(topics, monkeypatch):

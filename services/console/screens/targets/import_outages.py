@@ -56,7 +56,10 @@ def import_outages(request: StaffRequest) -> Response:
         _imports(request).start(preview.digest, preview.plan, request.status)
         return request.redirect(f"/targets/outages/import/{preview.digest}")
     is_outdated = bool(form.values.get("confirmed"))
-    return _render(request, preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
+    notes = [_describe(note, request.locale)[1] for note in found.notes]
+    return _render(
+        request, preview=preview, ignored=found.ignored_columns, notes=notes, is_outdated=is_outdated
+    )
 
 
 @SCREEN.get("/outages/import/{digest}")
@@ -111,6 +114,7 @@ def _render(request: RequestContext, **found: Any) -> Response:
         "problems": [],
         "more": 0,
         "ignored": (),
+        "notes": [],
         "is_outdated": False,
     }
     return request.render("import_outages.html", most_bytes=MAX_TABLE_BYTES, **(nothing | found))

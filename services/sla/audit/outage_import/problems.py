@@ -1,4 +1,4 @@
-"""What can be wrong with an import of outages. The console has these messages in its languages."""
+"""The errors and notes of an import of outages. The console has these messages in its languages."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MESSAGES = {
     "near_name": "there is no target {typed!r}; did you mean {other}?",
     "several_targets": "{typed!r} can be any of {other}; write the ID",
     "no_start": "the start is missing; add it",
-    "no_end": "neither end nor duration is given; add one of them",
+    "no_end": "neither end nor duration is given; add one, or the status 'ongoing' if it is still open",
     "no_time_of_day": "{typed!r} has no time of day; write it like 2027-02-01 14:30",
     "no_zone": "{typed!r} names no time zone; give that of the file, like --zone UTC or --zone Europe/Zurich",
     "ends_before_start": "it ends before it starts; correct the times, or add the date of its end",
@@ -33,6 +33,10 @@ MESSAGES = {
     "overlap": "line {other} has another state at the same time; correct the time, or delete one of the two",
     "no_up": "an 'up' is missing between this 'down' and line {other}; add a row for the end of the outage",
     "no_last_up": "no 'up' follows this 'down'; add one, at the end of the period if the outage went on",
+    "still_open": "Incidents that are still open count as down until the observed period ends, except where "
+    "Garant measured. Import a new export when they are resolved. See line {other}.",
+    "no_outage": "Incidents marked {typed!r} do not count as downtime. To count one, give it the status "
+    "'down'. See line {other}.",
 }
 
 

@@ -36,15 +36,18 @@ class SubscriptionsUnpublished(OperatorError):
 
 
 class ImportPreview(Struct, frozen=True):
-    """What an import would publish, and the credits that would follow."""
+    """What an import would publish, and the credits that would follow, as of `now` (ms)."""
 
     plan: ImportPlan
     credits: CreditPreview
+    now: int = 0
 
     @property
     def digest(self) -> str:
         """Is the same as long as the import would have the same effect."""
-        return digest_of(self.plan.corrections, self.credits)
+        # An incident that is still open today ends later in each preview, and could never be confirmed.
+        spans = [replace(one, ends_at=0) if one.ends_at == self.now else one for one in self.plan.corrections]
+        return digest_of(spans, self.credits)
 
 
 def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None) -> str:
@@ -75,7 +78,7 @@ def preview_import(
             plan = replace(plan, corrections=divide_into_batches(plan.corrections, subscribed, name, held))
         at = max([now, *(key[3] for key in imported)])
         events = [replace(correction_event(span, at), imported=True) for span in plan.corrections]
-        return ImportPreview(plan, mark_held(billing, preview_on(histories, events, now)))
+        return ImportPreview(plan, mark_held(billing, preview_on(histories, events, now)), now)
 
 
 def preview_correction(

@@ -10,13 +10,21 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import cache
+from textwrap import shorten
 from typing import TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.events import State
 from garant.text import blank_unprintable
 from services.sla.audit.outage_import.entries import Entry, end_log_entries, join_entries
+from services.sla.audit.outage_import.incidents import (
+    convert_incident,
+    find_misleading_headers,
+    lists_incidents,
+)
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
 from services.sla.audit.outage_import.targets import KnownTargets
@@ -30,17 +38,17 @@ COLUMNS = {
     "target": (
         *("monitor", "monitor name", "friendly name", "check", "check name", "server", "service", "system"),
         *("name", "host", "hostname", "component", "monitor id", "check id"),
-        *("Ziel", "Dienst", "cible", "serveur", "obiettivo", "servizio"),
+        *("Ziel", "Dienst", "cible", "serveur", "obiettivo", "servizio", "service name", "components"),
     ),
     "start": (
         *("starts at", "started", "started at", "start time", "start date time", "from", "timefrom"),
         *("down since", "begin", "date time", "timestamp", "time", "Beginn", "Anfang", "von", "Zeitpunkt"),
-        *("Uhrzeit", "Zeit", "début", "de", "heure", "inizio", "dalle", "ora"),
+        *("Uhrzeit", "Zeit", "début", "de", "heure", "inizio", "dalle", "ora", "created at", "created on"),
     ),
     "date": ("start date", "day", "Datum", "Tag", "jour", "data", "giorno"),
     "end": (
         *("ends at", "ended", "ended at", "end time", "end date time", "to", "until", "timeto", "resolved"),
-        *("resolved at", "Ende", "bis", "fin", "fine", "alle"),
+        *("resolved at", "Ende", "bis", "fin", "fine", "alle", "resolved on"),
     ),
     "end date": ("Enddatum", "date de fin", "data di fine"),
     "duration": ("downtime", "length", "Dauer", "Ausfallzeit", "durée", "durata"),
@@ -51,6 +59,7 @@ COLUMNS = {
         *("root cause", "cause", "message", "error", "description", "comment", "comments", "note", "notes"),
         *("Grund", "Ursache", "Bemerkung", "raison", "motif", "motivo", "causa"),
     ),
+    "impact": ("urgency",),
     "msg": (),  # Uptime Kuma's reason. Its states are numbers, which mean something else in UptimeRobot
     "important": (),  # Uptime Kuma's mark on a change of state
 }
@@ -69,10 +78,12 @@ Value = TypeVar("Value")
 
 
 class Observations(Struct, frozen=True):
-    """The observed period of each target, without gaps, and the table's columns that were not read."""
+    """The observed period of each target, without gaps, and the table's columns that were not read. `notes`
+    name the incidents that are still open, and those that are no outage."""
 
     spans: list[ObservedSpan]
     ignored_columns: tuple[str, ...]
+    notes: Sequence[Problem] = ()
 
 
 def read_outages(
@@ -86,8 +97,12 @@ def read_outages(
     """
     try:
         table = read_table(data, COLUMNS)
+        if misleading := find_misleading_headers(table):
+            table = read_table(data, COLUMNS, skip=misleading)
     except TableUnreadable as error:
         raise ImportRefused([Problem("file", text=str(error))]) from None
+    if lists_incidents(table):
+        table = replace(table, rows=[convert_incident(row) for row in table.rows])
     reader = _Reader(table, zone, known)
     targets = reader.read_named(named)
     if table.rows and not {"start", "date"} & set(table.columns):
@@ -99,24 +114,31 @@ def read_outages(
         if row.problem is not None:
             reader.problems.append(Problem("row", row.line, text=row.problem))
             continue
-        target = reader.read_target(row) if "target" in table.columns else next(iter(targets), None)
-        entry = reader.read_entry(row)
-        if target is not None:
+        affected = reader.read_targets(row) if "target" in table.columns else targets
+        entry = reader.read_entry(row, period[1])
+        for target in affected:
             entries[target] += [entry] if entry else []
     spans = [span for target, own in entries.items() for span in reader.observe(target, own, period)]
     if not entries and not reader.problems:
         reader.problems.append(Problem("no_targets"))
     if reader.problems:
         raise ImportRefused(sorted(reader.problems, key=lambda problem: problem.line))
-    return Observations(spans, table.ignored_columns)
+    notes = [
+        Problem(kind, typed=typed, other=shorten(", ".join(map(str, lines)), 200, placeholder=" …"))
+        for (kind, typed), lines in sorted(reader.noted_lines.items(), reverse=True)
+    ]
+    return Observations(spans, table.ignored_columns, notes)
 
 
 class _Reader:
-    """Reads the rows of one table, and collects their `problems`."""
+    """Reads the rows of one table, and collects their `problems`, and the lines of each note."""
 
     def __init__(self, table: Table, zone: str | None, known: KnownTargets) -> None:
         self.problems: list[Problem] = []
+        self.noted_lines: dict[tuple[str, str], list[int]] = defaultdict(list)
         self._zone, self._known = zone, known
+        self._has_components = fold_text(table.headers.get("target", ("",))[0]) == "components"
+        self._find_known = cache(known.find)  # an unknown name costs a request to the status service
         self._is_kuma = "msg" in table.columns
         self._targets: dict[str, str | None] = {}
         times = (text for name in ("start", "date", "end", "end date") for text in table.column(name))
@@ -132,15 +154,24 @@ class _Reader:
             targets += [target] if target else []
         return targets
 
-    def read_target(self, row: Row) -> str | None:
-        if not row.cells["target"]:
+    def read_targets(self, row: Row) -> list[str]:
+        """An incident that is no outage may be about anything, so its unknown names are no problem."""
+        names = [str(row.cells["target"])]
+        if self._has_components and not (self._targets.get(names[0]) or self._find_known(names[0])):
+            names = re.split(r"\s*[,;\n]\s*", names[0])
+        if row.cells.get("no outage"):
+            return list(filter(None, (self._targets.get(one) or self._find_known(one) for one in names)))
+        if not any(names):
             self.problems.append(Problem("no_target", row.line))
-            return None
-        return self._find_target(str(row.cells["target"]), row.line)
+        return list(filter(None, (self._find_target(one, row.line) for one in names if one)))
 
-    def read_entry(self, row: Row) -> Entry | None:
-        """None for a row that only names a target, and for one with a problem."""
+    def read_entry(self, row: Row, until: int) -> Entry | None:
+        """None for a row that only names a target, is no outage, or has a problem. An incident that is still
+        open lasts `until` the period ends."""
         cells, count = defaultdict(str, row.cells), len(self.problems)
+        if cells["no outage"]:
+            self.noted_lines["no_outage", cells["no outage"]].append(row.line)
+            return None
         if not any(cells[name] for name in ("start", "date", "end", "end date", *_LENGTHS)):
             if cells["state"] and not self._says_up(cells["state"]):
                 self.problems.append(Problem("no_start", row.line))
@@ -153,6 +184,10 @@ class _Reader:
             end = self._read_time(row, "end", cells["end date"] or cells["date"], cells["end"])
         elif (length := self._read_length(row)) is not None and start is not None:
             end = start + length
+        elif cells["open"] and state == "down" and start is not None:
+            end = max(start, until)
+            if start < until:
+                self.noted_lines["still_open", ""].append(row.line)
         if start is None or state is None or len(self.problems) > count:
             return None
         if (end is None and not self._is_log) or (end is not None and end < start):
@@ -177,7 +212,7 @@ class _Reader:
 
     def _find_target(self, typed: str, line: int) -> str | None:
         if typed not in self._targets:
-            self._targets[typed] = self._known.find(typed)
+            self._targets[typed] = self._find_known(typed)
             if self._targets[typed] is None:
                 self.problems.append(self._known.describe_unknown(typed, line))
         return self._targets[typed]
