@@ -17,6 +17,7 @@ x-addresses: &addresses
   GARANT_STATUS_DOMAIN: ${GARANT_STATUS_DOMAIN:-}
   GARANT_CONSOLE_PORT: ${GARANT_CONSOLE_PORT:-28085}
   GARANT_PORTAL_PORT: ${GARANT_PORTAL_PORT:-28086}
+  GARANT_RECEIVER_PORT: ${GARANT_RECEIVER_PORT:-28079}
   GARANT_STATUS_PORT: ${GARANT_STATUS_PORT:-28087}
 
 x-container: &container
@@ -70,6 +71,7 @@ services:
     volumes:
       - data:/var/lib/garant
       - portal-secrets:/run/portal
+      - receiver-secrets:/run/receiver
       - *backups
     networks: [default, inside]
     # Keep 127.0.0.1: Docker's ports bypass the machine's firewall, and without a domain the console has no sign-in.
@@ -77,6 +79,7 @@ services:
       - 127.0.0.1:${GARANT_CONSOLE_PORT:-28085}:8085
       - 127.0.0.1:${GARANT_PORTAL_PORT:-28086}:8086
       - 127.0.0.1:${GARANT_STATUS_PORT:-28087}:8087
+      - 127.0.0.1:${GARANT_RECEIVER_PORT:-28079}:8079
     stop_grace_period: 5m # the services stop first, and Kafka last
     healthcheck:
       # Not `garant ps`, which also fails while the mailbox does.
@@ -94,6 +97,20 @@ services:
     networks: [inside]
     healthcheck:
       test: python -c "import urllib.request as web; web.urlopen('http://127.0.0.1:8086/ready')"
+      start_period: 5m
+
+  # Agents and other monitors report to it. Until a location exists, it is only a shell that waits.
+  receiver:
+    <<: *container
+    command: sh -c 'until test -e /run/receiver/run.receiver; do sleep 2; done; exec python -m cli.server.compose receiver'
+    user: 10004:10004
+    environment:
+      <<: *addresses
+      GARANT_HOME: /run/receiver
+    volumes: ["receiver-secrets:/run/receiver:ro"]
+    networks: [inside]
+    healthcheck:
+      test: test ! -e /run/receiver/run.receiver || python -c "import urllib.request as web; web.urlopen('http://127.0.0.1:8079/ready')"
       start_period: 5m
 
   # It has no secret, and serves its copy of the pages while the container `garant` is away.
@@ -127,11 +144,12 @@ services:
 
 networks:
   inside:
-    internal: true # the portal and the status page cannot connect to other machines
+    internal: true # the portal, the receiver and the status page cannot connect to other machines
 
 volumes:
   data:
   portal-secrets:
+  receiver-secrets:
   status-page:
   caddy-config:
   caddy-certificates:

@@ -18,16 +18,20 @@ from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.settings import LOCAL_KAFKA_PASSWORD, LOCAL_KAFKA_USER, KafkaSettings
 
 PORTAL_KAFKA_PASSWORD = "kafka/portal-password"  # noqa: S105
-"""A file in GARANT_HOME."""
+KAFKA_PASSWORDS = {"portal": PORTAL_KAFKA_PASSWORD, "receiver": "kafka/receiver-password"}
+"""For each public process that has a login, the file in GARANT_HOME with its password."""
 
 
 def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
-    """Creates passwords for the services and for the portal. Returns the broker's properties that ask for
-    them."""
-    own, portal = (_password(home / name) for name in (LOCAL_KAFKA_PASSWORD, PORTAL_KAFKA_PASSWORD))
+    """Creates passwords for the services, the portal and the receiver. Returns the broker's properties
+    that ask for them."""
+    own = create_password(home / LOCAL_KAFKA_PASSWORD)
+    public = [
+        f'user_{user(kafka, one)}="{create_password(home / at)}"' for one, at in KAFKA_PASSWORDS.items()
+    ]
     logins = (
         f'org.apache.kafka.common.security.plain.PlainLoginModule required username="{LOCAL_KAFKA_USER}" '
-        f'password="{own}" user_{LOCAL_KAFKA_USER}="{own}" user_{user(kafka, "portal")}="{portal}";'
+        f'password="{own}" user_{LOCAL_KAFKA_USER}="{own}" {" ".join(public)};'
     )
     return {
         "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
@@ -42,8 +46,9 @@ def require_logins(home: Path, kafka: KafkaSettings) -> dict[str, str]:
 
 
 def admit_portal(home: Path, kafka: KafkaSettings) -> None:
-    """Lets the portal read the topics that it needs, and creates its token, which it cannot do itself."""
-    apply_grants(kafka, principals={"portal": user(kafka, "portal")})
+    """Gives the portal and the receiver their permissions at Kafka. Also creates the portal's token, which
+    the portal cannot do itself."""
+    apply_grants(kafka, principals={service: user(kafka, service) for service in KAFKA_PASSWORDS})
     token, _ = create_portal_secrets(home)
     write_atomically(PORTAL_TOKEN.file(home), f"{token}\n".encode())
 
@@ -51,9 +56,10 @@ def admit_portal(home: Path, kafka: KafkaSettings) -> None:
 def create_portal_secrets(home: Path) -> tuple[str, str]:
     """Returns the portal's token and its password at Kafka, and creates those that `home` lacks."""
     token = service_token(PORTAL_TOKEN, SecretStr(os.environ.get(PORTAL_TOKEN.setting, "")), home)
-    return token, _password(home / PORTAL_KAFKA_PASSWORD)
+    return token, create_password(home / PORTAL_KAFKA_PASSWORD)
 
 
-def _password(path: Path) -> str:
+def create_password(path: Path) -> str:
+    """Returns the password in the file, which is created if it is missing."""
     create_atomically(path, secrets.token_hex(24).encode())
     return path.read_text()

@@ -7,19 +7,21 @@ from pathlib import Path
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from cli.local.broker_logins import PORTAL_KAFKA_PASSWORD
+from cli.local.broker_logins import KAFKA_PASSWORDS
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from garant.errors import OperatorError
 from services.status.public.settings import PublicSettings
 from shared.kafka.permissions import user as kafka_user
-from shared.settings import KafkaSettings
+from shared.settings import RECEIVER_MARKER, KafkaSettings
 
 HOME, CACHE = "var/lib/garant", "var/cache/garant"
 _TEMPLATES = Path(__file__).with_name("files")
 _FILES = (
     "etc/systemd/system/garant.service",
     "etc/systemd/system/garant-portal.service",
+    "etc/systemd/system/garant-receiver.service",
+    "etc/systemd/system/garant-receiver.path",
     "etc/systemd/system/garant-status-page.service",
     "etc/systemd/system/garant-backup.service",
     "etc/systemd/system/garant-backup.timer",
@@ -56,11 +58,11 @@ def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, s
         "addresses": addresses,
         "host": HOST,
         "local": local,
-        "upstreams": {name: f"{HOST}:{getattr(local, f'{name}_port')}" for name in addresses},
+        "upstreams": {name: f"{HOST}:{getattr(local, f'{name}_port')}" for name in (*addresses, "receiver")},
         "health_port": PublicSettings().health_port,
         "kafka": kafka,
-        "kafka_user": kafka_user(kafka, "portal"),
-        "kafka_password": root / HOME / PORTAL_KAFKA_PASSWORD,
+        "kafka_logins": {name: (kafka_user(kafka, name), file) for name, file in KAFKA_PASSWORDS.items()},
+        "receiver_marker": RECEIVER_MARKER,
         "notice": "Written by `garant server`, which overwrites it.",
     }
     return {root / name: render_template(Path(name).name, values) for name in _FILES}

@@ -67,7 +67,7 @@ USER root
 RUN python -c "from rich.console import Console; from cli.local import local_kafka, mail_server; \
 local_kafka.fetch_kafka(Console()); mail_server.fetch_mail_server(Console())" \
  && chmod -R a+rX /var/cache/garant \
- && install -d -o 10001 /run/portal /etc/caddy \
+ && install -d -o 10001 /run/portal /run/receiver /etc/caddy \
  && install -d -o 10003 /var/lib/status-page
 USER 10001:10001
 ENTRYPOINT []

@@ -28,6 +28,8 @@ def imported_topics(service: str) -> set[str]:
                 names |= {topic.name for topic in found if isinstance(topic, Topic)}
             elif isinstance(node, ast.ImportFrom) and node.module == "shared.terms.follower":
                 names.add(topics.TERMS_EVENTS.name)
+            elif isinstance(node, ast.ImportFrom) and node.module == "shared.locations.heard":
+                names.add(topics.PROBE_LOCATIONS.name)
     return names
 
 

@@ -18,9 +18,10 @@ from cli.server.compose.settings import ComposeSettings
 from garant.errors import OperatorError
 from garant.home import home_folder
 from shared.runtime.settings_file import SETTINGS_FILE, load_settings_file, update_settings_file
-from shared.settings import KafkaSettings
+from shared.settings import RECEIVER_MARKER, KafkaSettings
 
-_PORTAL_SETTINGS = Path("/run/portal", SETTINGS_FILE)
+_VOLUMES = {"portal": Path("/run/portal"), "receiver": Path("/run/receiver")}
+"""Where the container `garant` puts the settings of those that have a login at Kafka."""
 _STARTED = Path("/tmp/started")  # noqa: S108
 """The file by which the health check in compose.yaml sees that Garant has started."""
 
@@ -32,38 +33,48 @@ def _run_container(container: str) -> int:
         become_garant()
         set_up(home_folder(), Path("/etc/caddy/Caddyfile"))
         return 0
-    while container == "portal" and not accepts(OUTER_PORTS["console"][1], "garant"):
-        time.sleep(1)  # that container writes the portal's settings before it listens
+    while container in _VOLUMES and not accepts(OUTER_PORTS["console"][1], "garant"):
+        time.sleep(1)  # that container writes their settings before it listens
     load_settings_file()
     if container == "garant":
         os.umask(0o077)
-        _write_portal_settings()
+        for service in _VOLUMES:
+            _write_settings(service)
         return asyncio.run(_run(container, "up"))
     for site, address in ComposeSettings().list_addresses().items():
         os.environ[f"GARANT_{site.upper()}_PUBLIC_URL"] = address
     page = ("status-public", "--origin", f"http://{HOST}:{LocalSettings().origin_port}")
-    return asyncio.run(_run(container, "run", *(("portal",) if container == "portal" else page)))
+    return asyncio.run(_run(container, "run", *((container,) if container in _VOLUMES else page)))
 
 
-def _write_portal_settings() -> None:
-    """Writes the portal's settings. Their only secrets are a token for the customers' routes, and a login
-    that may only read Kafka."""
-    from cli.local.broker_logins import create_portal_secrets
+def _write_settings(service: str) -> None:
+    """Writes the settings of the portal or the receiver. Their only secrets are their own login at Kafka, and
+    the portal's token for the customers' routes."""
+    from cli.local.broker_logins import KAFKA_PASSWORDS, create_password, create_portal_secrets
     from shared.kafka.permissions import user
 
-    kafka, (token, password) = KafkaSettings(), create_portal_secrets(home_folder())
-    port = LocalSettings().broker_port
+    kafka, port, path = KafkaSettings(), LocalSettings().broker_port, _VOLUMES[service] / SETTINGS_FILE
     values = kafka.model_dump(include={"prefix", "target_partitions", "account_partitions"}) | {
         "bootstrap": f"{HOST}:{port}",
         "security_protocol": "SASL_PLAINTEXT",
         "sasl_mechanism": "PLAIN",
-        "username": user(kafka, "portal"),
-        "password": password,
+        "username": user(kafka, service),
+        "password": create_password(home_folder() / KAFKA_PASSWORDS[service]),
     }
     settings = {f"GARANT_KAFKA_{name.upper()}": str(value) for name, value in values.items()}
-    settings |= {"GARANT_BROKER_PORT": str(port), "GARANT_PORTAL_TOKEN": token}
-    update_settings_file(_PORTAL_SETTINGS, settings)
-    _PORTAL_SETTINGS.chmod(0o644)  # the portal is another user, and no third container has this volume
+    if service == "portal":
+        settings["GARANT_PORTAL_TOKEN"], _ = create_portal_secrets(home_folder())
+    update_settings_file(path, settings | {"GARANT_BROKER_PORT": str(port)})
+    path.chmod(0o644)  # the service is another user, and no third container has this volume
+
+
+async def _wake_receiver() -> None:
+    """Once a location exists, creates the file for which the container `receiver` waits."""
+    marker, copy = home_folder() / RECEIVER_MARKER, _VOLUMES["receiver"] / RECEIVER_MARKER
+    while not marker.exists():
+        copy.unlink(missing_ok=True)
+        await asyncio.sleep(2)
+    copy.touch()
 
 
 async def _run(container: str, *arguments: str) -> int:
@@ -83,9 +94,11 @@ async def _run(container: str, *arguments: str) -> int:
             if os.environ.get("GARANT_BACKUP_TARGET"):
                 await back_up_nightly(home_folder())
 
-        backups = asyncio.create_task(follow_start())
+        jobs = (follow_start, _wake_receiver) if container == "garant" else ()
+        tasks = [asyncio.create_task(job()) for job in jobs]
         status = await process.wait()
-        backups.cancel()
+        for task in tasks:
+            task.cancel()
         return status
 
 

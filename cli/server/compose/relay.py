@@ -21,6 +21,7 @@ from cli.local.settings import LocalSettings
 from services.status.public.settings import PublicSettings
 
 OUTER_PORTS = {
+    "receiver": ("receiver", 8079),
     "billing": ("garant", 8083),
     "support": ("garant", 8084),
     "console": ("garant", 8085),
