@@ -56,6 +56,7 @@ SERVICE_KINDS = {
     ),
     "console": ServiceKind(ConsoleSettings),
     "portal": ServiceKind(PortalSettings, token=PORTAL_TOKEN),
+    "receiver": ServiceKind(),
     "probe": ServiceKind(),
 }
 """By the name of the service, in the order of the output."""
@@ -108,9 +109,11 @@ class Secrets(Struct, frozen=True):
 
 
 def list_services(secrets: Secrets) -> list[str]:
-    """Returns the services that an installation has: the portal only where it has an address or a token."""
+    """Returns the services that an installation has: the portal only where it has an address or a token, and
+    the receiver only where it has an address."""
     has_portal = os.environ.get("GARANT_PORTAL_PUBLIC_URL") or _accepted_token(PORTAL_TOKEN, secrets)
-    return [name for name in SERVICE_KINDS if has_portal or name != "portal"]
+    optional = {"portal": has_portal, "receiver": os.environ.get("GARANT_STATUS_RECEIVER_URL")}
+    return [name for name in SERVICE_KINDS if optional.get(name, True)]
 
 
 def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, several: bool) -> ServiceInputs:

@@ -6,7 +6,7 @@
 # `ports` are those of the component `to`; what is outside has its ports in the values (networkPolicy).
 # `pings`: echo requests too, which a policy can only allow by naming no port.
 # `when`: trial, or what the values must name for the connection to exist (mail, httpRoute, monitoring, otlp,
-# archive, console, portal).
+# archive, console, portal, receiver).
 connections:
   # Names.
   - {from: any, to: dns}
@@ -36,6 +36,7 @@ connections:
   - {from: status, to: status-public, ports: [28090]}
   - {from: status, to: console, ports: [28085], when: console}
   - {from: status, to: portal, ports: [28086], when: portal}
+  - {from: status, to: receiver, ports: [28079], when: receiver}
   # The public pods copy the pages, and pass subscriptions on.
   - {from: status-public, to: status, ports: [28089]}
   # The figures of monthly statements.
@@ -54,6 +55,8 @@ connections:
   - {from: portal, to: status, ports: [28088], when: portal}
   # It passes customers' credit links on.
   - {from: portal, to: console, ports: [28085], when: portal.console}
+  # The receiver calls nothing but Kafka.
+  - {from: receiver, to: kafka, when: receiver}
   # Emails.
   - {from: support, to: mail, when: mail}
   # Other connections to the outside.
@@ -69,6 +72,7 @@ connections:
   - {from: gateway, to: status, ports: [28088], when: httpRoute.statusApi}
   - {from: gateway, to: console, ports: [28085], when: httpRoute.console}
   - {from: gateway, to: portal, ports: [28086], when: httpRoute.portal}
+  - {from: gateway, to: receiver, ports: [28079], when: httpRoute.receiver}
   # Monitoring.
   - {from: monitoring, to: sla, ports: [28082], when: monitoring}
   - {from: monitoring, to: billing, ports: [28083], when: monitoring}
@@ -78,6 +82,7 @@ connections:
   - {from: monitoring, to: probe, ports: [28091], when: monitoring}
   - {from: monitoring, to: console, ports: [28085], when: monitoring.console}
   - {from: monitoring, to: portal, ports: [28086], when: monitoring.portal}
+  - {from: monitoring, to: receiver, ports: [28079], when: monitoring.receiver}
   - {from: sla, to: otlp, when: otlp}
   - {from: billing, to: otlp, when: otlp}
   - {from: support, to: otlp, when: otlp}

@@ -65,6 +65,7 @@ kafka:
       status: ""
       console: ""
       portal: ""
+      receiver: ""
       probe: ""
       auditor: ""
       admin: ""
@@ -95,6 +96,7 @@ kafka:
       status: ""
       console: ""
       portal: ""
+      receiver: ""
       probe: ""
       auditor: ""
       admin: ""
@@ -127,6 +129,8 @@ secrets:
   console: ""
   # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status service read its `token`, too.
   portal: ""
+  # -- Secret of the receiver, if it is enabled: `kafka-password`.
+  receiver: ""
   # -- Secret of the probe agents: `kafka-password`.
   probe: ""
   # -- Secret of `garant-auditor`, who runs `garant verify` and `garant archive write`: `kafka-password`.
@@ -287,6 +291,26 @@ portal:
   # -- Where customers find their own pages, and where emails to them lead: `https://my.example.ch`. Without it a production has no portal; a trial always has one.
   publicUrl: ""
   settings: {}
+  extraEnv: []
+  extraIngress: []
+  extraEgress: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  terminationGracePeriodSeconds: 30
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+receiver:
+  # -- Whether staff can add locations: agents and other monitors that report over HTTPS.
+  enabled: false
+  # -- One is enough; several are safe.
+  replicas: 1
+  # -- An address of its own, without a path: `https://probes.example.ch`. Empty is the host of status.publicUrl. Either way it gets the paths below `/receiver`.
+  publicUrl: ""
   extraEnv: []
   extraIngress: []
   extraEgress: []
@@ -489,6 +513,7 @@ externalSecrets:
     status: ""
     console: ""
     portal: ""
+    receiver: ""
     probe: ""
     auditor: ""
 

@@ -33,6 +33,7 @@ chart; after a change run `.venv/bin/python -m tests.chart.reference`.
 - Visitors of the status page reach [pods of their own](../how-to/status-page.md#on-kubernetes), which have
   no Secret.
 - A production has a [portal](../operations/install.md#7-the-portal) only with `portal.publicUrl`.
+- There is a [receiver](../operations/install.md#8-the-receiver) only with `receiver.enabled`.
 - A trial creates its passwords and tokens once and keeps them over upgrades.
 - `helm install` from this folder reports a symbolic link: alerts and dashboards are those of
   `deploy/observability`. A package (`helm package deploy/chart`) has the files."""

@@ -47,7 +47,7 @@ def list_watched(objects: tuple[Object, ...], environment: pytest.MonkeyPatch) -
     ("values", "others"),
     [
         (("production",), set()),
-        (("everything",), {"console", "portal"}),
+        (("everything",), {"console", "portal", "receiver"}),
         (("trial",), {"console", "portal"}),
         (("trial", BY_EMAIL), {"console", "portal"}),
     ],
@@ -65,7 +65,7 @@ def test_what_is_watched_runs_and_can_be_reached(
         assert component(pod) == name.replace("status-page", "status-public")
         assert (component(pod), (int(port),)) in allowed
         leads_to_every_pod = named(objects, "Service", service)["spec"].get("clusterIP") == "None"
-        assert leads_to_every_pod == (name in ALWAYS)
+        assert leads_to_every_pod == (name in ALWAYS | {"receiver"})
 
 
 @pytest.mark.parametrize(

@@ -125,6 +125,7 @@ def test_only_what_has_another_is_protected_from_disruption() -> None:
         "status-public",
         "console",
         "portal",
+        "receiver",
         "probe",
     }
     assert {one["spec"]["maxUnavailable"] for one in budgets} == {1}

@@ -8,7 +8,7 @@ import pytest
 
 from tests.chart.rendering import EVERY_VALUES, Object, component, of_kind, pods, render
 
-WATCHED = {"sla", "billing", "support", "status", "status-public", "console", "portal", "probe"}
+WATCHED = {"sla", "billing", "support", "status", "status-public", "console", "portal", "receiver", "probe"}
 """What answers /live and /ready."""
 UNWATCHED = {"trial-demo", "trial-demo-start", "preflight", "topics", "verify", "archive"}
 """What ends by itself, or must stay broken when it is broken."""

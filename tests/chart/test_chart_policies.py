@@ -28,6 +28,9 @@ ALL_ON = {
     "portal.console",
     "httpRoute.portal",
     "monitoring.portal",
+    "receiver",
+    "httpRoute.receiver",
+    "monitoring.receiver",
     "mail",
     "archive",
 }
@@ -190,6 +193,7 @@ def test_callers_reach_what_is_published_and_metrics_only() -> None:
         "support": [28084],
         "console": [28085],
         "portal": [28086],
+        "receiver": [28079],
     }
     for policy, port in ((policies("production")["sla"], 28082), (policies("trial")["portal"], 28086)):
         assert (len(policy["ingress"]), list(said(policy, "ingress", "from"))) == (1, [("status", (port,))])
@@ -202,7 +206,7 @@ def test_without_policies_there_are_none() -> None:
 def test_the_gateway_is_sent_to_ports_the_services_have() -> None:
     objects = render("everything")
     routes = of_kind(objects, "HTTPRoute")
-    assert len(routes) == 6
+    assert len(routes) == 7
     for route in routes:
         (backend,) = route["spec"]["rules"][0]["backendRefs"]
         service = named(objects, "Service", backend["name"])

@@ -17,6 +17,10 @@ NEWER = (
     "support.mail.provider",
     "support.mail.oauth",
     "portal",
+    "receiver",
+    "secrets.receiver",
+    "externalSecrets.keys.receiver",
+    "kafka.security.certSecrets.receiver",
     "status.public",
     "status.conditionAlerts",
     "httpRoute.portal",
@@ -58,6 +62,7 @@ def template(chart, values, more):
         "monitoring.rules.enabled=true",
         f"{KAFKA_OAUTH},{MAIL_OAUTH},kafka.security.usernames.sla=key",
         "portal.publicUrl=https://my.example.ch,secrets.portal=portal",
+        "receiver.enabled=true,secrets.receiver=receiver",
     ],
 )
 def test_a_key_that_is_missing_means_its_default(reused, more):

@@ -60,3 +60,13 @@ def test_every_service_at_rest_needs_less_than_120_mb(trial: Installation, found
 
 def test_the_status_service_finds_every_service_well(trial: Installation) -> None:
     trial.check_that_all_are_well()
+
+
+def test_the_receiver_can_be_added_later(trial: Installation) -> None:
+    trial.helm.upgrade(trial.chart, "--set", "receiver.enabled=true")
+    try:
+        assert trial.kube.python("deployment/garant-status", FETCH, "http://garant-receiver:28079/ready")
+    finally:
+        trial.helm.rollback()  # the other tests expect a trial as it is installed
+        trial.until(lambda: not trial.kube.pods("receiver"), "the receiver is gone")
+        trial.kube.wait_ready()

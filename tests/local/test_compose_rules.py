@@ -78,6 +78,7 @@ def test_a_domain_brings_sign_in_and_can_be_changed(start: Start, tmp_path: Path
     assert settings["GARANT_STATUS_PUBLIC_URL"] == "https://status.example.org"
     sites = (tmp_path / "Caddyfile").read_text()
     assert "https://kunden.example.de {\n\treverse_proxy portal:8086" in sites
+    assert sites.count("reverse_proxy /receiver/* receiver:8079") == 1
     assert "example.com" not in sites + str(settings)
 
 

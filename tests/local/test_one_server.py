@@ -71,12 +71,15 @@ def root(clean_environment):
 def test_systemd_finds_no_service_exposed(tmp_path, clean_environment):
     write_files(tmp_path)
     services = list(tmp_path.rglob("*.service"))
-    assert len(services) == 4
+    assert len(services) == 5
     for service in services:
         command = ["systemd-analyze", "security", "--offline=true", "--threshold=30", service]  # 3 of 10
         done = subprocess.run(command, capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
         assert f"{service}:" not in done.stderr  # a line that systemd cannot read
+    units = list((tmp_path / "etc/systemd/system").iterdir())
+    verified = subprocess.run(["systemd-analyze", "verify", *units], capture_output=True, text=True)
+    assert (verified.returncode, "garant" in verified.stderr) == (0, False), verified.stderr
 
 
 def on_loopback(port):
@@ -153,6 +156,23 @@ def caddy_without_options(root, port):
         eventually(lambda: not accepts(int(admin.rpartition(":")[2])))
         assert web.get(f"https://shop.localhost:{port}").text == "shop"
         yield web
+
+
+@pytest.mark.needs("caddy")
+@pytest.mark.usefixtures("names_lead_here")
+def test_while_the_receiver_is_away_caddy_says_so_and_logs_no_token(root, clean_environment, capfd):
+    port, sites = free_port(), root / "etc/caddy/garant-sites.caddy"
+    for name in ("STATUS", "RECEIVER"):
+        clean_environment.setenv(f"GARANT_{name}_PORT", str(free_port()))
+    write_files(root, f"localhost:{port}")
+    sites.write_text(sites.read_text().replace("lb_try_duration 30s", ""))
+    with caddy_without_options(root, port) as web:
+        answer = web.post(f"https://status.localhost:{port}/receiver/monitor/kuma_1234")
+        assert (answer.status_code, "is not running" in answer.json()["detail"]) == (503, True)
+        assert web.get(f"https://status.localhost:{port}/").status_code == 502
+    logged = capfd.readouterr().err
+    assert "certificate obtained" in logged
+    assert "kuma_1234" not in logged
 
 
 @contextmanager

@@ -21,7 +21,7 @@ from tests.platform.secure_kafka import SecureKafka
 from tests.waiting import eventually
 
 PASSWORD = "swordfish"  # noqa: S105
-SERVICES = tuple(SERVICE_KINDS)
+SERVICES = tuple(name for name in SERVICE_KINDS if name != "receiver")
 
 
 class Installation:

@@ -26,6 +26,9 @@ console:
 portal:
   args: [run, portal]
   ports: {http: 28086}
+receiver:
+  args: [run, receiver]
+  ports: {http: 28079}
 probe:
   ports: {http: 28091}
 trial-kafka:

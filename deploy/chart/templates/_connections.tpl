@@ -6,11 +6,13 @@
 {{- $consoleOn := dict "console" $console "console.oidc" (not (empty $v.console.oidc.issuer)) "httpRoute.console" (and $console $v.httpRoute.enabled (not (empty $v.httpRoute.console.hostnames))) "monitoring.console" (and $console (not (empty $v.networkPolicy.monitoring.peers))) "otlp.console" (and $console (not (empty $v.otlp.endpoint))) -}}
 {{- $portal := not (empty (include "garant.portal" .)) -}}
 {{- $portalOn := dict "portal" $portal "portal.console" (and $portal $console) "httpRoute.portal" (and $portal $v.httpRoute.enabled (not (empty ($v.httpRoute.portal).hostnames))) "monitoring.portal" (and $portal (not (empty $v.networkPolicy.monitoring.peers))) -}}
+{{- $receiver := not (empty ($v.receiver).enabled) -}}
+{{- $receiverOn := dict "receiver" $receiver "httpRoute.receiver" (and $receiver $v.httpRoute.enabled) "monitoring.receiver" (and $receiver (not (empty $v.networkPolicy.monitoring.peers))) -}}
 {{- $on := dict "trial" $trial "httpRoute" $v.httpRoute.enabled "httpRoute.billing" (and $v.httpRoute.enabled (not (empty $v.httpRoute.billing.hostnames))) "httpRoute.support" (and $v.httpRoute.enabled (not (empty $v.httpRoute.support.hostnames))) "httpRoute.statusApi" (and $v.httpRoute.enabled (not (empty $v.httpRoute.statusApi.hostnames))) "monitoring" (not (empty $v.networkPolicy.monitoring.peers)) "otlp" (not (empty $v.otlp.endpoint)) "archive" (not (empty $v.archive.location)) "mail" (or $trial (ne "[]" (include "garant.outsidePorts" (dict "root" . "to" "mail")))) -}}
 {{- $own := dict "kafka" (list "trial-kafka" (list 9092)) "database" (list "trial-postgres" (list 5432)) "mail" (list "trial-mail" (list 28025 28143)) -}}
 connections:
 {{- range (.Files.Get "connections.yaml" | fromYaml).connections }}
-{{- if or (not .when) (get $on .when) (get $consoleOn .when) (get $portalOn .when) }}
+{{- if or (not .when) (get $on .when) (get $consoleOn .when) (get $portalOn .when) (get $receiverOn .when) }}
 {{- $to := .to }}{{ $ports := .ports | default list }}
 {{- if and $trial (hasKey $own .to) }}
 {{- $to = index (get $own .to) 0 }}{{ $ports = index (get $own .to) 1 }}

@@ -83,7 +83,7 @@ kafka-oauth-extensions: {{ . | quote }}
 
 {{/* The same for all users, as data of the preflight's ConfigMap. */}}
 {{- define "garant.preflightKafkaData" -}}
-{{- range $user := list "admin" "auditor" "billing" "console" "portal" "probe" "sla" "status" "support" }}
+{{- range $user := list "admin" "auditor" "billing" "console" "portal" "probe" "receiver" "sla" "status" "support" }}
 {{- range $key, $value := include "garant.kafkaLoginValues" (dict "root" $ "user" $user) | fromYaml }}
 {{ $user }}.{{ $key }}: {{ $value | quote }}
 {{- end }}

@@ -24,18 +24,18 @@ StatefulSet's 52 (its pods carry a label of the name and a hash). */}}
 {{- if or (eq .Values.mode "trial") (.Values.portal).publicUrl }}true{{ end -}}
 {{- end -}}
 
-{{/* Those of the console and the portal that there are, as JSON. */}}
+{{/* Those of the console, the portal and the receiver that there are, as JSON. */}}
 {{- define "garant.frontEnds" -}}
-{{ list (and (include "garant.console" .) "console") (and (include "garant.portal" .) "portal") | compact | toJson }}
+{{ list (and (include "garant.console" .) "console") (and (include "garant.portal" .) "portal") (and (.Values.receiver).enabled "receiver") | compact | toJson }}
 {{- end -}}
 
 {{/* A component's values as JSON: (dict "root" $ "component" "portal"). `helm upgrade --reuse-values` leaves out the
-portal's defaults, so they are here once more. */}}
+defaults of the portal and the receiver, so they are here once more. */}}
 {{- define "garant.valuesOf" -}}
 {{- $values := get .root.Values .component | default dict | deepCopy -}}
 {{- if eq .component "status-public" -}}
 {{- $values = include "garant.statusPublicValues" .root | fromJson -}}
-{{- else if eq .component "portal" -}}
+{{- else if has .component (list "portal" "receiver") -}}
 {{- $resources := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
 {{- range $key, $value := dict "replicas" 1 "terminationGracePeriodSeconds" 30 "resources" $resources -}}
 {{- if not (hasKey $values $key) }}{{ $_ := set $values $key $value }}{{ end -}}

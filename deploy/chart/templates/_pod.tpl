@@ -146,7 +146,7 @@ annotations:
 {{ include "garant.kafkaEnv" . }}
 - {name: GARANT_DATABASE_WAIT_S, value: {{ .root.Values.database.waitSeconds | quote }}}
 - {name: GARANT_LOG_LEVEL, value: {{ .root.Values.logLevel | quote }}}
-{{- if ne .component "portal" }}{{ include "garant.otlpEnv" . }}{{ end }}
+{{- if not (has .component (list "portal" "receiver")) }}{{ include "garant.otlpEnv" . }}{{ end }}
 {{- with .values.extraEnv }}
 {{ toYaml . }}
 {{- end }}

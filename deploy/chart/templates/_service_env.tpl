@@ -43,6 +43,10 @@
 {{- if include "garant.console" .root }}
 - {name: GARANT_STATUS_CONSOLE_URL, value: {{ include "garant.consoleUrl" .root }}}
 {{- end }}
+{{- if (.root.Values.receiver).enabled }}
+{{- $site := .root.Values.receiver.publicUrl | default (regexFind "^https?://[^/]+" .values.publicUrl) }}
+- {name: GARANT_STATUS_RECEIVER_URL, value: "{{ $site | default "http://127.0.0.1:28079" }}/receiver"}
+{{- end }}
 - {name: GARANT_STATUS_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
 {{ include "garant.secretEnv" (dict "name" "GARANT_STATUS_SUPPORT_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "support")) "key" "token") }}
 {{ include "garant.conditionsEnv" . }}
@@ -56,6 +60,7 @@ leads to a single pod that is ready. */}}
 {{- $watched := list (printf "support=http://%s-support-pods:28084" $full) (printf "probe=http://%s-probe-pods:28091" $full) (printf "status-page=http://%s-status-public-pods:28090" $full) -}}
 {{- if include "garant.console" .root }}{{ $watched = append $watched (printf "console=http://%s-console:28085" $full) }}{{ end -}}
 {{- if include "garant.portal" .root }}{{ $watched = append $watched (printf "portal=http://%s-portal:28086" $full) }}{{ end -}}
+{{- if (.root.Values.receiver).enabled }}{{ $watched = append $watched (printf "receiver=http://%s-receiver-pods:28079" $full) }}{{ end -}}
 - {name: GARANT_SLA_URL, value: "http://{{ $full }}-sla-pods:28082"}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing-pods:28083"}
 - {name: GARANT_STATUS_ALSO_WATCH, value: {{ join "," $watched | quote }}}
@@ -127,6 +132,17 @@ leads to a single pod that is ready. */}}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing:28083"}
 - {name: GARANT_SUPPORT_URL, value: "http://{{ $full }}-support:28084"}
 - {name: GARANT_STATUS_URL, value: "http://{{ $full }}-status:28088"}
+{{- end -}}
+
+{{- define "garant.env.receiver" -}}
+- {name: GARANT_RECEIVER_HOST, value: 0.0.0.0}
+{{- end -}}
+
+{{/* The receiver's host name, if it does not share those of the status page. */}}
+{{- define "garant.receiverHost" -}}
+{{- if (.Values.receiver).enabled -}}
+{{ regexReplaceAll "^https?://|:[0-9]+$" (.Values.receiver.publicUrl | default "") "" | lower }}
+{{- end -}}
 {{- end -}}
 
 {{/* What is public. */}}

@@ -7,6 +7,8 @@
 {{- if $signIn }}{{ $services = append $services "console" }}{{ end -}}
 {{- $portal := $v.portal | default dict -}}
 {{- if $portal.publicUrl }}{{ $services = append $services "portal" }}{{ end -}}
+{{- $receiver := $v.receiver | default dict -}}
+{{- if $receiver.enabled }}{{ $services = append $services "receiver" }}{{ end -}}
 {{- $agents := (include "garant.probeAgents" . | fromYaml).agents -}}
 {{- $known := (include "garant.probeConfig" . | fromYaml).locations | default list -}}
 {{- if $production }}
@@ -51,7 +53,7 @@ support.settings has no GARANT_SUPPORT_AUTHSERV_ID: set it to the name your mail
 {{- end }}
 {{- range $service := ternary (append $services "auditor") $services (not (and (empty $v.verify.schedule) (empty $v.archive.location))) }}
 {{- $c := dict "root" $ "component" $service "user" $service }}
-{{- if or (hasPrefix "SASL_" $v.kafka.security.protocol) (not (has $service (list "sla" "probe" "auditor"))) }}
+{{- if or (hasPrefix "SASL_" $v.kafka.security.protocol) (not (has $service (list "sla" "probe" "receiver" "auditor"))) }}
 {{- if and $v.externalSecrets.enabled (not (get $v.externalSecrets.keys $service)) (not (get $v.secrets $service)) }}
 externalSecrets.keys.{{ $service }} is empty: set it to what the store calls the secret of {{ $service }}
 {{- else if not (or $v.externalSecrets.enabled (get $v.secrets $service)) }}
@@ -64,8 +66,16 @@ secrets.{{ $service }} is empty: name the Secret with {{ include "garant.secretK
 {{ $value }} is set, but without portal.publicUrl there is no portal: set that to where customers find it, for example https://my.example.ch, or remove the secret
 {{- end }}
 {{- end }}
-{{- if and $portal.publicUrl $v.secrets.portal (has $v.secrets.portal (values (omit $v.secrets "portal"))) }}
-secrets.portal names the Secret of another service: the portal faces the public, so create one of its own
+{{- range $value, $set := dict "secrets.receiver" $v.secrets.receiver "externalSecrets.keys.receiver" $v.externalSecrets.keys.receiver "receiver.publicUrl" $receiver.publicUrl }}
+{{- if and $set (not $receiver.enabled) }}
+{{ $value }} is set, but there is no receiver: set receiver.enabled to true, or remove it
+{{- end }}
+{{- end }}
+{{- range $service := list "portal" "receiver" }}
+{{- $own := get $v.secrets $service }}
+{{- if and (has $service $services) $own (has $own (values (omit $v.secrets $service))) }}
+secrets.{{ $service }} names the Secret of another service: the {{ $service }} faces the public, so create one of its own
+{{- end }}
 {{- end }}
 {{- if and $v.kafka.topics.apply (hasPrefix "SASL_" $v.kafka.security.protocol) (not $v.secrets.admin) }}
 secrets.admin is empty: topics are created before everything else; set it to an existing Secret with {{ include "garant.kafkaSecretKey" (dict "root" $) }}
@@ -202,7 +212,7 @@ certManager.gatewaySecret is set, but httpRoute.status.hostnames is empty: the c
 {{- if and $v.certManager.enabled $v.certManager.kafka (ne $v.kafka.security.protocol "SSL") }}
 certManager.kafka is true, but kafka.security.protocol is {{ $v.kafka.security.protocol }}: certificates are only used with SSL; change one of the two
 {{- end }}
-{{- range $component := list "sla" "billing" "support" "status" "console" "portal" "probe" }}
+{{- range $component := list "sla" "billing" "support" "status" "console" "portal" "receiver" "probe" }}
 {{- range (get $v $component | default dict).extraEnv }}
 {{- if has .name (list "GARANT_HOME" "GARANT_KAFKA_BOOTSTRAP" "GARANT_SLA_INSTANCE") }}
 {{ $component }}.extraEnv has {{ .name }}, which the chart sets: remove it
@@ -263,7 +273,7 @@ secrets:
   - {value: database.caSecret, name: {{ $v.database.caSecret }}, keys: [{{ $v.database.caKey | quote }}]}
 {{- end }}
 {{- if eq $v.kafka.security.protocol "SSL" }}
-{{- $optional := dict "auditor" (or $v.verify.schedule $v.archive.location) "console" (include "garant.console" .) "portal" (include "garant.portal" .) }}
+{{- $optional := dict "auditor" (or $v.verify.schedule $v.archive.location) "console" (include "garant.console" .) "portal" (include "garant.portal" .) "receiver" ($v.receiver).enabled }}
 {{- range $service, $_ := $v.kafka.security.certSecrets }}
 {{- $used := dig $service true $optional }}
 {{- if and $used (ternary $v.kafka.topics.apply (not $v.certManager.kafka) (eq $service "admin")) }}

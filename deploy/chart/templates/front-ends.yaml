@@ -1,4 +1,4 @@
-{{- /* The staff's console and the customers' portal. They keep nothing: any instance answers any request. */}}
+{{- /* The staff's console, the customers' portal and the receiver. They keep nothing: any instance answers any request. */}}
 {{- $root := . }}
 {{- range $component := include "garant.frontEnds" . | fromJsonArray }}
 {{- $part := get (include "garant.components" $root | fromYaml) $component }}

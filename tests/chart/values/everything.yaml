@@ -54,6 +54,7 @@ console:
   oidc: {issuer: "https://login.example.ch/realms/staff", clientId: garant}
   settings: {GARANT_CONSOLE_SUPPORT_GROUP: helpdesk}
 portal: {replicas: 2, publicUrl: "https://my.example.ch"}
+receiver: {enabled: true, replicas: 2}
 probe:
   agents:
     - {location: zurich, zone: ch-zh-1}
@@ -93,7 +94,7 @@ archive: {location: "s3://garant/eu", secret: bucket, extraEnv: [{name: AWS_REGI
 externalSecrets:
   enabled: true
   storeRef: {name: vault}
-  keys: {sla: garant/sla, billing: garant/billing, support: garant/support, status: garant/status, console: garant/console, portal: garant/portal, probe: garant/probe, auditor: garant/auditor}
+  keys: {sla: garant/sla, billing: garant/billing, support: garant/support, status: garant/status, console: garant/console, portal: garant/portal, receiver: garant/receiver, probe: garant/probe, auditor: garant/auditor}
 certManager:
   enabled: true
   issuerRef: {name: lets-encrypt}

@@ -2,7 +2,7 @@
 {{- define "garant.preflightPod" -}}
 {{- $root := .root -}}
 {{- $services := list "sla" "billing" "support" "status" "probe" -}}
-{{- /* The console and the portal can be added later. Where an operator brings a Secret, that is there only after the upgrade. */}}
+{{- /* The console, the portal and the receiver can be added later. Where an operator brings a Secret, that is there only after the upgrade. */}}
 {{- $isLater := and .before (or $root.Values.externalSecrets.enabled $root.Values.certManager.enabled) }}
 {{- if not $isLater }}{{ $services = concat $services (include "garant.frontEnds" $root | fromJsonArray) }}{{ end -}}
 {{- /* So is the portal's in a trial of an earlier release. */}}
@@ -64,7 +64,7 @@ volumes:
       sources:
         {{- range $service := $services }}
         {{- include "garant.preflightKafkaSources" (dict "root" $root "user" $service) | nindent 8 }}
-        {{- if not (has $service (list "sla" "probe" "console")) }}
+        {{- if not (has $service (list "sla" "probe" "console" "receiver")) }}
         - secret:
             name: {{ include "garant.secret" (dict "root" $root "component" $service) }}
             optional: true

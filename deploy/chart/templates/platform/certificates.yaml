@@ -16,6 +16,10 @@ spec:
     - {{ . | quote }}
     {{- end }}
     {{- end }}
+    {{- $receiver := include "garant.receiverHost" . }}
+    {{- if and $receiver (not (has $receiver .Values.httpRoute.status.hostnames)) }}
+    - {{ $receiver | quote }}
+    {{- end }}
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   issuerRef:
     {{- toYaml $manager.issuerRef | nindent 4 }}

@@ -1,10 +1,13 @@
 {{- if .Values.httpRoute.enabled }}
 {{- $root := . }}
 {{- $full := include "garant.fullname" . }}
-{{- range $route := list (list "status" "status-public" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) }}
+{{- range $route := list (list "status" "status-public" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) (list "receiver" "receiver" 28079) }}
 {{- $hostnames := (get $root.Values.httpRoute (index $route 0) | default dict).hostnames }}
-{{- if $hostnames }}
 {{- $component := index $route 1 }}
+{{- if and (eq $component "receiver") ($root.Values.receiver).enabled }}
+{{- $hostnames = list (include "garant.receiverHost" $root) | compact | default $root.Values.httpRoute.status.hostnames }}
+{{- end }}
+{{- if $hostnames }}
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -24,6 +27,10 @@ spec:
       {{- if eq $component "console" }}
       # An import answers for minutes, and live updates for ever; some gateways end a response after 15 s.
       timeouts: {request: 0s}
+      {{- else if eq $component "receiver" }}
+      # Its other paths are for the cluster. On a shared host name, the longer prefix wins over the status page.
+      matches:
+        - path: {type: PathPrefix, value: /receiver}
       {{- end }}
     {{- if eq $component "portal" }}
     # These are for the cluster: a rule without a backend answers with an error.

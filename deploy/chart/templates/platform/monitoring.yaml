@@ -18,7 +18,7 @@ spec:
       app.kubernetes.io/name: garant
       app.kubernetes.io/instance: {{ .Release.Name }}
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: In, values: [sla, billing, support, status, status-public, console, portal, probe]}
+      - {key: app.kubernetes.io/component, operator: In, values: [sla, billing, support, status, status-public, console, portal, receiver, probe]}
   podMetricsEndpoints:
     - port: http
       path: /metrics
