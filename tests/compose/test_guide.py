@@ -25,6 +25,7 @@ from tests.waiting import WITHIN_S, eventually
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = (ROOT / "docs/operations/compose.md").read_text()
 SITES = ("console", "portal", "status")
+PUBLISHED = (*SITES, "receiver")
 STATUS, PORTAL, CONSOLE = (f"https://{name}.garant.localhost" for name in ("status", "my", "console"))
 PASSPHRASE = "several $random words"  # noqa: S105
 PRODUCTION = ("GARANT_DOMAIN=garant.localhost", f"GARANT_BACKUP_PASSPHRASE='{PASSPHRASE}'")
@@ -37,10 +38,10 @@ class Clone:
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.project = folder, f"garant-test-{secrets.token_hex(3)}"
-        self.ports = {name: free_port() for name in (*SITES, "caddy")}
+        self.ports = {name: free_port() for name in (*PUBLISHED, "caddy")}
 
     def configure(self, *lines: str) -> None:
-        ports = [f"GARANT_{name.upper()}_PORT={self.ports[name]}" for name in SITES]
+        ports = [f"GARANT_{name.upper()}_PORT={self.ports[name]}" for name in PUBLISHED]
         (self.folder / ".env").write_text("\n".join([*ports, *lines, ""]))
 
     def run(self, command: str, *, fails: bool = False) -> str:
@@ -105,6 +106,23 @@ def published(clone: Clone) -> set[tuple[str, str, int]]:
     }
 
 
+def add_monitor(clone: Clone) -> str:
+    """Adds the first location, and returns its address."""
+    assert "garant run receiver" not in clone.run("docker compose top receiver")
+    program = (
+        "from garant.client import STATUS; "
+        'added = STATUS.post("/locations", dict(location="kuma", monitor="uptime-kuma")); '
+        'print(added["receiver_url"], added["token"], sep="/monitor/")'
+    )
+    return clone.run(f"docker compose exec garant python -c '{program}'").strip()
+
+
+def is_accepted(web: httpx2.Client, address: str) -> bool:
+    with suppress(httpx2.TransportError):
+        return web.get(address).status_code == 200
+    return False
+
+
 def ask_container(clone: Clone, source: str | None) -> bytes:
     """The console's answer at its container's own address, to a request that comes from `source`."""
     address = clone.containers()["garant"]["NetworkSettings"]["Networks"][f"{clone.project}_default"]
@@ -136,10 +154,13 @@ def test_the_demonstration_is_only_for_this_machine(clone: Clone, foreign_addres
     with httpx2.Client(follow_redirects=True, timeout=WITHIN_S, trust_env=False) as web:
         web.headers["Accept"] = "text/html"
         assert [web.get(site).status_code for site in (console, portal, status)] == [200] * 3
+        monitor = add_monitor(clone)
+        assert monitor.startswith(f"http://{HOST}:{clone.ports['receiver']}/receiver/")
+        eventually(lambda: is_accepted(web, monitor))
     clone.run(re.findall(r"docker compose exec garant garant demo inbox .*", said)[0])
 
-    assert set(clone.containers()) == {"garant", "portal", "status-page"}
-    assert published(clone) == {("garant", HOST, clone.ports[name]) for name in SITES}
+    assert set(clone.containers()) == {"garant", "portal", "receiver", "status-page"}
+    assert published(clone) == {("garant", HOST, clone.ports[name]) for name in PUBLISHED}
     assert ask_container(clone, None) == b"HTTP/1.1 200"
     assert ask_container(clone, foreign_address) == b""
     assert "GARANT_BACKUP_TARGET" in clone.run("docker compose exec garant garant backup 2>&1", fails=True)
@@ -174,14 +195,13 @@ def open_browser(clone: Clone) -> httpx2.Client:
 
 
 def check_public_containers(clone: Clone) -> None:
-    read_secrets = (
-        "sh -c 'cd /var/lib/garant; awk 1 portal.token kafka/portal-password *.token kafka/password'"
-    )
-    token, password, *others = clone.run(f"docker compose exec garant {read_secrets}").split()
-    every = {token, password, *others, PASSPHRASE}
+    files = "portal.token kafka/portal-password kafka/receiver-password *.token kafka/password"
+    read_secrets = f"docker compose exec garant sh -c 'cd /var/lib/garant; awk 1 {files}'"
+    token, password, receivers, *others = clone.run(read_secrets).split()
+    every = {token, password, receivers, *others, PASSPHRASE}
     assert len(every) >= 8
     containers = clone.containers()
-    for service, own in (("portal", {token, password}), ("status-page", set())):
+    for service, own in (("portal", {token, password}), ("receiver", {receivers}), ("status-page", set())):
         (mount,) = containers[service]["Mounts"]
         assert mount["Name"] != f"{clone.project}_data"
         files = f"find {mount['Destination']} -type f -exec cat {{}} +"
@@ -227,6 +247,9 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
         assert "Your Name" in web.post(link, data={"link": link}, headers={"Origin": CONSOLE}).text
         clone.run("docker compose exec garant garant settings set --company 'Spree GmbH'")
         eventually(lambda: all("Spree GmbH" in web.get(site).text for site in (STATUS, PORTAL)))
+        monitor = add_monitor(clone)
+        assert monitor.startswith(f"{STATUS}/receiver/")
+        eventually(lambda: is_accepted(web, monitor))
 
         # Garant is stopped during a night, and makes up for its backup. Only that one has the company.
         clone.run("docker compose exec garant touch -d '2 days ago' /var/lib/garant/.nightly-backup")
@@ -245,4 +268,5 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
     assert "Your Name" in clone.run("docker compose exec garant garant staff list --json")
     with open_browser(clone) as web:
         eventually(lambda: all("Spree GmbH" in web.get(site).text for site in (STATUS, PORTAL)))
+        eventually(lambda: is_accepted(web, monitor))
     clone.follow("garant backup")

@@ -20,6 +20,8 @@ from kafka.errors import TopicAuthorizationFailedError
 from cli.local.child_process import stop_process
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.settings import LocalSettings
+from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.permissions import PermissionMissing
 from shared.kafka.security import blocking_arguments
 from shared.runtime.settings_file import read_settings_file, update_settings_file
 from shared.settings import KafkaSettings
@@ -197,9 +199,33 @@ def listening_addresses(*processes):
     return {str(getattr(ipaddress.ip_address(one), "ipv4_mapped", None) or one) for one in found}
 
 
+def kafka_login(root, unit):
+    variables = (one.split("=", 1) for one in read_unit(root, unit)["Environment"])
+    return KafkaSettings(**{name.removeprefix("GARANT_KAFKA_").lower(): value for name, value in variables})
+
+
+def check_that_a_location_brings_the_receiver(root, web, status, api_port):
+    (marker,) = read_unit(root, "garant-receiver.path")["PathExists"]
+    assert not Path(marker).exists()
+    staff = {"Authorization": f"Bearer {(root / 'var/lib/garant/status.token').read_text().strip()}"}
+    locations = f"http://{HOST}:{api_port}/locations"
+    added = web.post(locations, json={"location": "kuma", "monitor": "uptime-kuma"}, headers=staff).json()
+    assert added["receiver_url"] == f"{status}/receiver"
+    eventually(Path(marker).exists)
+    with started(root, "garant-receiver.service") as receiver:
+        eventually(lambda: web.get(f"{added['receiver_url']}/monitor/{added['token']}").status_code == 200)
+        eventually(lambda: web.get(f"{locations}/kuma", headers=staff).json()["state"] == "reporting")
+        for path in ("metrics", "conditions", "receiver/metrics"):
+            assert web.get(f"{status}/{path}").status_code in (403, 404)
+        assert (listening_addresses(receiver), psutil.Process(receiver.pid).username()) == ({HOST}, "nobody")
+    with pytest.raises(PermissionMissing):
+        partition_offsets(kafka_login(root, "garant-receiver.service"), JOURNAL)
+    web.delete(f"{locations}/kuma", headers=staff).raise_for_status()
+    eventually(lambda: not Path(marker).exists())
+
+
 def check_that_the_portal_only_reads_kafka(root):
-    variables = (one.split("=", 1) for one in read_unit(root, "garant-portal.service")["Environment"])
-    kafka = KafkaSettings(**{name.removeprefix("GARANT_KAFKA_").lower(): value for name, value in variables})
+    kafka = kafka_login(root, "garant-portal.service")
     reader, writer = KafkaConsumer(**blocking_arguments(kafka)), KafkaProducer(**blocking_arguments(kafka))
     assert list(reader.beginning_offsets([TopicPartition(JOURNAL.name, 0)]).values()) == [0]
     with pytest.raises(TopicAuthorizationFailedError):
@@ -247,6 +273,7 @@ def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka):
             )
             assert "billing.token: Permission denied" in reading.stderr
             check_that_the_portal_only_reads_kafka(root)
+            check_that_a_location_brings_the_receiver(root, web, status, own["GARANT_STATUS_API_PORT"])
 
         assert "Spree GmbH" in web.get(status).text
         for name in ("status.yaml", "probes.yaml"):

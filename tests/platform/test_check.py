@@ -87,7 +87,7 @@ def test_a_secret_that_is_missing_is_one_line_that_names_its_key(
 def test_an_installation_without_a_portal_is_not_asked_for_its_secrets(mounted: Path) -> None:
     assert "portal" in list_services(Secrets(mounted))
     (mounted / "portal" / "token").unlink()
-    assert set(SERVICE_KINDS) - set(list_services(Secrets(mounted))) == {"portal"}
+    assert set(SERVICE_KINDS) - set(list_services(Secrets(mounted))) == {"portal", "receiver"}
 
 
 def test_a_service_that_is_checked_alone_lacks_the_token_of_the_other(mounted: Path) -> None:
@@ -102,7 +102,7 @@ def test_every_secret_missing_is_every_line(clean_environment: pytest.MonkeyPatc
     clean_environment.setenv("GARANT_KAFKA_SECURITY_PROTOCOL", "SASL_SSL")
     found = mistakes(tmp_path / "nothing", several=True)
     assert {service: len(lines) for service, lines in found.items()} == {
-        **{"sla": 1, "console": 1, "portal": 2, "probe": 1},
+        **{"sla": 1, "console": 1, "portal": 2, "receiver": 1, "probe": 1},
         **{"billing": 3, "support": 3, "status": 3},
     }
 
