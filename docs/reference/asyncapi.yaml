@@ -2124,6 +2124,29 @@ components:
       - ce_type
       - ce_time
       - content-type
+    AgentCondition:
+      title: AgentCondition
+      description: A case of one of an agent's own conditions; `subject` is a target, or empty.
+      type: object
+      properties:
+        name:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subject:
+          type: string
+          maxLength: 200
+          default: ''
+        value:
+          type: number
+          default: 0
+        stage:
+          type: integer
+          minimum: 0
+          maximum: 10
+          default: 0
+      required:
+      - name
     Allowances:
       title: Allowances
       type: object
@@ -3184,6 +3207,11 @@ components:
             pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           - type: 'null'
           default: null
+        conditions:
+          type: array
+          items:
+            $ref: '#/components/schemas/AgentCondition'
+          default: []
       required:
       - type
       - location

@@ -65,7 +65,7 @@ def test_what_is_watched_runs_and_can_be_reached(
         assert component(pod) == name.replace("status-page", "status-public")
         assert (component(pod), (int(port),)) in allowed
         leads_to_every_pod = named(objects, "Service", service)["spec"].get("clusterIP") == "None"
-        assert leads_to_every_pod == (name in ALWAYS | {"receiver"})
+        assert leads_to_every_pod == (name in ALWAYS)
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
 from cli.local.up import _choose_content
-from garant.client import BILLING, STATUS, SUPPORT
+from garant.client import BILLING, STATUS, SUPPORT, send_request
 from shared.calendar import local_date
 from shared.settings import KafkaSettings
 from tests.broker import new_prefix
@@ -154,3 +154,19 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
     restored = tmp_path / "restored"
     is_empty, _ = _choose_content(restored, KafkaSettings(), LocalSettings(), Console(), wants_empty=False)
     assert is_empty
+
+
+@pytest.mark.slow
+def test_the_receiver_runs_once_a_location_exists_and_a_taken_port_stops_nothing_else(
+    environment: dict[str, str],
+) -> None:
+    with running(environment, options=["--empty"]) as garant:
+        assert "receiver" not in garant("ps")
+        with socket.create_server((HOST, int(environment["GARANT_RECEIVER_PORT"]))):
+            added = STATUS.post("/locations", {"location": "kuma", "monitor": "uptime-kuma"})
+            output = Path(environment["GARANT_HOME"] + ".output")
+            eventually(lambda: "GARANT_RECEIVER_PORT" in output.read_text())
+            assert "receiver" in garant("ps", status=1)
+        eventually(lambda: "ready     receiver" in output.read_text())
+        assert send_request("GET", f"{added['receiver_url']}/monitor/{added['token']}").status == 200
+    assert not accepts(int(environment["GARANT_RECEIVER_PORT"]))

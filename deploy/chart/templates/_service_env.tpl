@@ -60,7 +60,7 @@ leads to a single pod that is ready. */}}
 {{- $watched := list (printf "support=http://%s-support-pods:28084" $full) (printf "probe=http://%s-probe-pods:28091" $full) (printf "status-page=http://%s-status-public-pods:28090" $full) -}}
 {{- if include "garant.console" .root }}{{ $watched = append $watched (printf "console=http://%s-console:28085" $full) }}{{ end -}}
 {{- if include "garant.portal" .root }}{{ $watched = append $watched (printf "portal=http://%s-portal:28086" $full) }}{{ end -}}
-{{- if (.root.Values.receiver).enabled }}{{ $watched = append $watched (printf "receiver=http://%s-receiver-pods:28079" $full) }}{{ end -}}
+{{- if (.root.Values.receiver).enabled }}{{ $watched = append $watched (printf "receiver=http://%s-receiver:28079" $full) }}{{ end -}}
 - {name: GARANT_SLA_URL, value: "http://{{ $full }}-sla-pods:28082"}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing-pods:28083"}
 - {name: GARANT_STATUS_ALSO_WATCH, value: {{ join "," $watched | quote }}}

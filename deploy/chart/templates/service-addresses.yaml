@@ -20,7 +20,7 @@ spec:
     - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
     {{- end }}
 {{- end }}
-{{- range $component := list "sla" "billing" "support" "status-public" "probe" (and (.Values.receiver).enabled "receiver") | compact }}
+{{- range $component := list "sla" "billing" "support" "status-public" "probe" }}
 {{- $c := dict "root" $root "component" $component }}
 ---
 # The names of the pods themselves; nothing is balanced over them. The status service asks each pod for its conditions.
