@@ -1,0 +1,76 @@
+"""The real Alertmanager and Prometheus, set up with the texts that staff paste."""
+
+import time
+
+import pytest
+import yaml
+
+from garant.client import send_request
+from garant.time import HOUR, MINUTE, format_instant
+from tests.monitor_calls import receiving_calls
+from tests.prometheus.servers import running_server
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.needs("prometheus-alertmanager")
+
+
+@pytest.fixture
+def calls():
+    with receiving_calls("alertmanager") as calls:
+        yield calls
+
+
+@pytest.fixture
+def alertmanager(calls, tmp_path):
+    """The address of an Alertmanager whose own default receiver calls `calls.others`."""
+    setup, sign_of_life, _ = calls.pasted()
+    own = {"name": "own", "webhook_configs": [{"url": f"{calls.origin}/own"}]}
+    routes = sign_of_life["route"]["routes"] + setup["route"]["routes"]
+    configuration = {
+        "route": {"receiver": "own", "group_by": ["..."], "group_wait": "1s", "routes": routes},
+        "receivers": [own, *setup["receivers"], *sign_of_life["receivers"]],
+    }
+    arguments = f"--storage.path={tmp_path / 'alerts'}", "--cluster.listen-address="
+    with running_server("prometheus-alertmanager", tmp_path, configuration, "/-/ready", *arguments) as started:
+        yield started[1]
+
+
+def send_alert(alertmanager, starts_at, ends_at, **labels):
+    times = {"startsAt": format_instant(starts_at), "endsAt": format_instant(ends_at)}
+    alerts = [{"labels": {"alertname": "ProbeFailed", **labels}, **times}]
+    assert send_request("POST", f"http://{alertmanager}/api/v2/alerts", alerts).status == 200
+
+
+def test_an_outage_and_its_end_arrive_with_their_times_although_calls_are_refused(calls, alertmanager):
+    now = int(time.time() * 1_000)
+    start, end = now - 5 * MINUTE, now - MINUTE
+    send_alert(alertmanager, start, now + HOUR, target="disk")
+    send_alert(alertmanager, start, now + HOUR, target="shop", garant="outage")
+    eventually(lambda: calls.accepted)
+    # The vendor's own receiver still gets both.
+    eventually(lambda: all(any(name in one for one in calls.others) for name in (b"disk", b"shop")))
+
+    calls.status = 429
+    send_alert(alertmanager, start, end, target="shop", garant="outage")
+    eventually(lambda: calls.refused)
+    calls.status = 200
+    eventually(lambda: len(calls.accepted) == 3)
+
+    assert [one[:3] for one in calls.accepted] == [("shop", "down", start)] * 2 + [("shop", "up", end)]
+    assert len({one.alert_id for one in calls.accepted}) == 1
+
+
+@pytest.mark.needs("prometheus")
+def test_prometheus_sends_a_sign_of_life_through_alertmanager(calls, alertmanager, tmp_path):
+    (tmp_path / "rules.yaml").write_text(yaml.safe_dump(calls.pasted()[2]))
+    configuration = {
+        "global": {"evaluation_interval": "1s"},
+        "rule_files": ["rules.yaml"],
+        "alerting": {"alertmanagers": [{"static_configs": [{"targets": [alertmanager]}]}]},
+    }
+    # The first alert comes before Prometheus has discovered Alertmanager.
+    arguments = f"--storage.tsdb.path={tmp_path / 'data'}", "--rules.alert.resend-delay=1s"
+    with running_server("prometheus", tmp_path, configuration, "/-/ready", *arguments):
+        eventually(lambda: calls.signs_of_life)
+    assert not calls.accepted
+    assert not calls.others
