@@ -31,7 +31,9 @@ def alertmanager(calls, tmp_path):
         "receivers": [own, *setup["receivers"], *sign_of_life["receivers"]],
     }
     arguments = f"--storage.path={tmp_path / 'alerts'}", "--cluster.listen-address="
-    with running_server("prometheus-alertmanager", tmp_path, configuration, "/-/ready", *arguments) as started:
+    with running_server(
+        "prometheus-alertmanager", tmp_path, configuration, "/-/ready", *arguments
+    ) as started:
         yield started[1]
 
 
