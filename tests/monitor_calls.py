@@ -11,7 +11,7 @@ from shared.locations.formats import FORMATS, read_call
 
 class MonitorCalls(ThreadingHTTPServer):
     """A call to `address` is answered with `status`, and its reports go to `accepted` or `refused`. A call
-    without reports is a sign of life. Any other path answers `other_status`, and its bodies go to `others`."""
+    without reports is a sign of life. Other paths answer `other_status`; their bodies go to `others`."""
 
     def __init__(self, monitor):
         super().__init__(("127.0.0.1", 0), _Handler)
