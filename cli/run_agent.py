@@ -1,5 +1,5 @@
 """`garant run agent`. It has a module of its own because the wheel that the receiver hands out has this
-command alone, as `garant-agent`."""
+command alone, as `python -m cli.run_agent`."""
 
 from __future__ import annotations
 
@@ -40,11 +40,15 @@ def agent(url: str, config: Path | None, allow: tuple[str, ...], port: int | Non
     asyncio.run(serve_remote(receiver, config, allow, port or 0))
 
 
-def main() -> None:
-    """Runs `garant-agent`. An error that an operator can mend ends it with a message and exit status 1."""
+def _main() -> None:
+    """Runs the command. An error that an operator can mend ends it with a message and exit status 1."""
     try:
         logs.configure()
         with stop_deadline():
             agent()
     except (OperatorError, OSError) as error:
         raise SystemExit(f"error: {error}") from None
+
+
+if __name__ == "__main__":
+    _main()

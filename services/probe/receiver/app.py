@@ -13,6 +13,7 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 from starlette.types import ASGIApp
 
+from services.probe.receiver.installer import install_routes
 from services.probe.receiver.intake import Intake
 from services.probe.receiver.routes import location_routes
 from services.probe.receiver.settings import ReceiverSettings
@@ -52,7 +53,7 @@ def build_app(intake: Intake) -> ASGIApp:
         return JSONResponse({"detail": _NO_SUCH_ROUTE}, getattr(error, "status_code", 404))
 
     routes = [*location_routes(intake, registry), Route("/live", live), Route("/ready", ready)]
-    routes.append(Route("/metrics", metrics))
+    routes += [Route("/metrics", metrics), *install_routes()]
     app = Starlette(routes=routes, exception_handlers=dict.fromkeys((404, 405), no_such_route))
     app.router.redirect_slashes = False  # some monitors would follow with a GET, and so lose their report
     return limit_bodies(app)
