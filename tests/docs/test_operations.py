@@ -46,8 +46,8 @@ def unknown_names(values: Any, known: Any, path: str = "") -> list[str]:
 
 
 def test_the_values_of_the_example_exist_in_the_chart() -> None:
-    least, portal = blocks(FOLDER / "install.md", "yaml")
-    assert unknown_names(yaml.safe_load(least), VALUES) == unknown_names(yaml.safe_load(portal), VALUES) == []
+    examples = blocks(FOLDER / "install.md", "yaml")
+    assert [unknown_names(yaml.safe_load(one), VALUES) for one in examples] == [[]] * 3
 
 
 @pytest.mark.parametrize("page", PAGES, ids=named)

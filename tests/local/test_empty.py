@@ -161,12 +161,12 @@ def test_the_receiver_runs_once_a_location_exists_and_a_taken_port_stops_nothing
     environment: dict[str, str],
 ) -> None:
     with running(environment, options=["--empty"]) as garant:
-        assert "receiver" not in garant("ps")
+        assert "\n receiver " not in garant("ps")
         with socket.create_server((HOST, int(environment["GARANT_RECEIVER_PORT"]))):
             added = STATUS.post("/locations", {"location": "kuma", "monitor": "uptime-kuma"})
             output = Path(environment["GARANT_HOME"] + ".output")
             eventually(lambda: "GARANT_RECEIVER_PORT" in output.read_text())
-            assert "receiver" in garant("ps", status=1)
+            assert "\n receiver " in garant("ps", status=1)
         eventually(lambda: "ready     receiver" in output.read_text())
         assert send_request("GET", f"{added['receiver_url']}/monitor/{added['token']}").status == 200
     assert not accepts(int(environment["GARANT_RECEIVER_PORT"]))
