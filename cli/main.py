@@ -87,6 +87,7 @@ app = _Garant(
         },
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
+            "location": ("cli.commands.location:app", "Add agents elsewhere, and your other monitors."),
             "report": ("cli.commands.report:report", "Report uptime, credits and responses."),
             "budget": ("cli.commands.budget:budget", "Show the downtime left, and what a breach would cost."),
             "alert": ("cli.commands.alert:app", "See the alerts that staff were sent."),

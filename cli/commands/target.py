@@ -96,7 +96,7 @@ def show_target(target: str, as_json: bool) -> None:
 
 @app.command("add")
 @click.argument("name")
-@click.argument("host")
+@click.argument("host", required=False)
 @click.option(
     "--check",
     "checks",
@@ -105,7 +105,7 @@ def show_target(target: str, as_json: bool) -> None:
     show_default=True,
     help=f"{CHECK_EXAMPLES}; may be repeated.",
 )
-@click.option("--location", "locations", multiple=True, help="A location to probe it from. Default: all.")
+@click.option("--location", "locations", multiple=True, help="A location. Default: all but added ones.")
 @click.option("--group", help="Group of the status page that shows it; the first one if left out.")
 @click.option("--not-public", is_flag=True, help="Do not show it on the status page.")
 @click.option(
@@ -115,7 +115,7 @@ def show_target(target: str, as_json: bool) -> None:
 @probing_options
 def add_target(
     name: str,
-    host: str,
+    host: str | None,
     checks: tuple[str, ...],
     locations: tuple[str, ...],
     group: str | None,
@@ -126,8 +126,10 @@ def add_target(
     """Add a target and start monitoring it.
 
     NAME is what customers read on the status page. HOST is a name, an address, or a URL that is probed as
-    it is.
+    it is. Leave HOST out if only other monitors watch the target, and name those with --location.
     """
+    if host is None and not locations:
+        raise OperatorError("Give HOST, or with --location the other monitors that watch the target.")
     host, checks = read_host_and_checks(host, checks)
     asked = [{"check": one} for one in checks]
     apply_options(asked, settings)
@@ -229,8 +231,8 @@ def _print_results(results: list[ResultResponse]) -> None:
 
 def _answers_everywhere(probed: dict[str, Any]) -> bool:
     """Tries a server from each location, and prints what these find."""
-    trial = STATUS.call(BEGIN_TRIAL, body=probed).trial
-    expected = len(probed["checks"]) * len(probed["locations"])
+    begun = STATUS.call(BEGIN_TRIAL, body=probed)
+    trial, expected = begun.trial, len(probed["checks"]) * len(begun.locations or probed["locations"])
     timeout_s = max(one.get("options", {}).get("timeout_s", 0) for one in probed["checks"])
     deadline = time.monotonic() + _TRIAL_S + timeout_s
     results: list[ResultResponse] = []

@@ -27,11 +27,14 @@ UNMONITORED_EFFECT = (
 )
 
 
-def read_host_and_checks(typed: str, checks: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+def read_host_and_checks(typed: str | None, checks: tuple[str, ...]) -> tuple[str | None, tuple[str, ...]]:
     """The host in a host or URL, and what to check. A URL is probed as it is, in place of the default of
-    --check and beside those that were given."""
+    --check and beside those that were given. Without a host there is no default."""
     from shared.targets.address import check_of_address, read_target_address
 
+    is_default = click.get_current_context().get_parameter_source("checks") is ParameterSource.DEFAULT
+    if typed is None:
+        return None, () if is_default else checks
     try:
         address = read_target_address(typed)
         own = check_of_address(address)
@@ -39,7 +42,6 @@ def read_host_and_checks(typed: str, checks: tuple[str, ...]) -> tuple[str, tupl
         raise OperatorError(f"Invalid value for 'HOST': {error}") from None
     if own is None:
         return address.host, checks
-    is_default = click.get_current_context().get_parameter_source("checks") is ParameterSource.DEFAULT
     return address.host, tuple(dict.fromkeys((own.name, *(() if is_default else checks))))
 
 

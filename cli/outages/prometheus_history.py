@@ -50,12 +50,14 @@ def list_targets(configuration: Configuration, named: Sequence[str]) -> list[Tar
         raise ImportRefused(unknown)
     ids = [id for id in found.values() if id is not None]
     if not named:
-        ids += [one.target for one in STATUS.read_all(LIST_TARGETS) if one.source == "console"]
+        ids += [one.target for one in STATUS.read_all(LIST_TARGETS) if one.source == "console" and one.checks]
     return [in_file.get(id) or _read_configured(id) for id in dict.fromkeys(ids)]
 
 
 def _read_configured(id: str) -> Target:
     details = STATUS.call(GET_TARGET, id)
+    if details.source == "console" and not details.checks:
+        raise OperatorError(f"{id} has no checks to look up in Prometheus: use `garant outage import`.")
     # The answer has the event's fields, but nests the options in their checks.
     fields = dict(details, options=[dict(one) | dict(one.options or {}) for one in details.checks])
     if details.source == "console" and (target := read_target(msgspec.convert(fields, TargetConfigured))):

@@ -219,7 +219,7 @@ async def _run(
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_STATUS_SUPPORT",
     )
-    rounds = ConditionRounds(settings, engine, support, projection, results, problems, clock)
+    rounds = ConditionRounds(settings, engine, support, projection, results, locations, problems, clock)
     add_conditions(api, rounds.watch)
     forms = build_forms(engine, lambda: writer.site, clock)
     feed = PageFeed(folder, lambda: writer.has_page)

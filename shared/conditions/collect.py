@@ -20,6 +20,7 @@ UNWELL = ("unreachable", "instances_unreachable", "not_ready")
 _DECLARING = ("probe", *(one.name for one in SERVICES))
 """The processes that are asked for conditions. All others are only asked whether they are ready, so that no
 public process can put text into an alert."""
+_NOT_CALLING = ("location_not_calling", "last_location_not_calling")
 _TIMEOUT_S = 5.0
 _AT_ONCE = 16
 
@@ -32,7 +33,10 @@ def collect_conditions(
     asked = [(one.name, one.url) for one in SERVICES] if services is None else services
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         found = [*chain.from_iterable(threads.map(lambda one: _ask_service(*one), asked)), *known]
-    findings = ((one.name, case) for one in found for case in one.cases)
+    findings = [(one.name, case) for one in found for case in one.cases]
+    # The SLA service also misses an added location that is silent, but the status service knows more of it.
+    repeated = {("location_silent", case.subject) for name, case in findings if name in _NOT_CALLING}
+    findings = [(name, case) for name, case in findings if (name, case.subject) not in repeated]
     return group_findings({one.name: one for one in found}, findings)
 
 

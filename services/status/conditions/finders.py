@@ -14,6 +14,7 @@ from garant.time import MINUTE, SECOND
 from services.status.history.projection import ProjectionState
 from services.status.tables import alerts, webhook_calls, webhooks
 from services.status.targets.latest_results import LatestResults
+from services.status.targets.target_locations import without_monitors
 from shared.calendar import local_date
 from shared.conditions.declarations import Finding
 from shared.database import read_transaction
@@ -28,9 +29,12 @@ _SUPPORT_TIMEOUT_S = 2.0
 
 def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> Iterator[Finding]:
     """Finds missing probe results and holidays that run out. It must run in the projection's thread."""
-    intervals = [one.event.interval_s for one in state.configured.values()]
-    if interval_s := min([*intervals, *(one.interval_s for one in state.declared.values())], default=0):
-        latest = max(results.locations.values(), default=results.read_from)
+    targets = state.declared | {name: one.event for name, one in state.configured.items()}
+    # Other monitors run none of Garant's checks, so their votes say nothing about the agents.
+    intervals = (one.interval_s for one in targets.values() if without_monitors(state, one.locations))
+    if interval_s := min(intervals, default=0):
+        agents = without_monitors(state, results.locations)
+        latest = max((results.locations[one] for one in agents), default=results.read_from)
         if now - latest > interval_s * SECOND + _RESULTS_LATE_MS:
             yield "no_probe_results", ConditionCase()
     today = local_date(now, state.terms.zone)

@@ -17,6 +17,8 @@ from services.status.conditions.finders import find_in_alerts, find_in_events, w
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
 from services.status.conditions.store import record_round
 from services.status.history.projection import PageProjection
+from services.status.locations.findings import find_in_locations
+from services.status.locations.location_view import LocationViews
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
 from shared.conditions.collect import collect_conditions, drop_pending
@@ -43,11 +45,12 @@ class ConditionRounds:
         support: SupportClient,
         projection: PageProjection,
         results: LatestResults,
+        locations: LocationViews,
         ready: Check,
         clock: Clock,
     ) -> None:
         self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
-        self._projection, self._results, self._ready = projection, results, ready
+        self._projection, self._results, self._locations, self._ready = projection, results, locations, ready
         self._heartbeat_problem = ""
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
@@ -67,6 +70,8 @@ class ConditionRounds:
         # What is passed on is up to a round old, so it leaves out the services that the console asks itself.
         others = [one for one in self._settings.also_watched if one[0] not in dict(services)]
         services += [one for one in self._settings.also_watched if one not in others]
+        if not self._projection.state.locations:  # the receiver need not run before
+            others = [one for one in others if one[0] != "receiver"]
         self.watch.passed_on = await asyncio.to_thread(collect_conditions, others)
         found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
         holding = drop_pending(found)
@@ -97,6 +102,7 @@ class ConditionRounds:
             return []  # without Kafka or the database, the answers would be wrong
         found = [*find_in_events(self._projection.state, self._results, self._clock())]
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
+        found += find_in_locations(self._projection.state, self._locations, self._results, self._clock())
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):

@@ -80,7 +80,7 @@ class LocationViews:
         """The location with a monitor's names, and the corrections that its calls suggest."""
         alerts, targets = self.heard.alerts(location).values(), self.targets_of(location.location)
         matched = match_names({one.name for one in alerts}, location, targets)
-        by_name, by_target = defaultdict[str, list[MonitorReported]](list), defaultdict[str, Any](list)
+        by_name, by_target = defaultdict(list), defaultdict(list)
         for alert in sorted(alerts, key=lambda one: -one.changes[-1].received_at):
             by_name[alert.name].append(alert)
             if alert.name in matched:

@@ -73,7 +73,9 @@ def target_routes(
     async def configure(target: str, settings: TargetSettings) -> TargetResponse:
         _check_group(projection, settings.page_group)
         if not settings.checks and (agents := without_monitors(projection.state, settings.locations)):
-            raise InvalidRequest(f"checks: add one for {agents[0]} to run; only other monitors need none")
+            raise InvalidRequest(
+                f"checks: add one, with a host, for {agents[0]} to run; only monitors need none"
+            )
         event = TargetConfigured(
             target=target,
             interval_s=settings.interval_s,

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from cli.local.ports import free_port
 from garant.events import (
     Check,
     CheckOutcome,
@@ -28,8 +29,9 @@ from shared.locations.monitors import MONITOR_CHECK
 from shared.locations.protocol import digest_token
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_TARGETS
+from tests.commands.helper import garant, refusal
 from tests.status.targets.test_targets import ask, publish
-from tests.status.test_service import StatusPage
+from tests.status.test_service import TOKEN, StatusPage
 from tests.waiting import eventually
 
 RECEIVER = "https://status.example.ch/receiver"
@@ -150,7 +152,7 @@ def test_a_target_needs_no_check_while_only_monitors_watch_it(
     accepted(page, "POST", "/locations", {"location": "kuma", "monitor": "json"})
     bare = {"name": "Shop", "checks": [], "locations": ["kuma"]}
     both = {"locations": ["kuma", "zurich"]}
-    assert "checks: add one for zurich" in refused(page, "PUT", "/targets/shop", bare | both)
+    assert "checks: add one, with a host, for zurich" in refused(page, "PUT", "/targets/shop", bare | both)
     assert "host: " in refused(page, "PUT", "/targets/shop", SHOP | {"host": None})
     changed = accepted(page, "PUT", "/targets/shop", bare)
     assert (changed["host"], changed["checks"]) == (None, [])
@@ -195,3 +197,57 @@ def test_a_monitors_names_get_targets_and_its_late_call_suggests_a_correction(
     stored = last_published(topics, LocationConfigured)
     assert (stored.names, stored.dismissed) == ({}, (suggested["id"],))
     assert (stored.trusted, stored.silent_after_s) == (False, None)
+
+
+def test_the_commands_add_change_and_remove_a_location(
+    page: StatusPage, topics: KafkaSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GARANT_STATUS_URL", f"http://127.0.0.1:{page.api_port}")
+    monkeypatch.setenv("GARANT_STATUS_TOKEN", TOKEN)
+    assert "GARANT_AGENT_TOKEN=paris_" in garant("location add paris --target shop")
+    assert f"{RECEIVER}/monitor/kuma_" in garant(
+        "location add kuma --monitor json --trusted --silent-after 5"
+    )
+    assert "locations: zurich\n" in garant("target add Web web.example.ch")
+    assert "Give HOST" in refusal("target add Mail")
+    assert "host" not in garant("target add Mail --location kuma")
+    assert "locations: kuma" in garant("target show mail")
+    assert "host: mail.ch" in garant("target change mail --host mail.ch --add-check icmp")
+    assert "host" not in garant("target change mail --remove-check icmp")
+
+    now = wall_clock()
+    publish(topics, MonitorReported("kuma", "a", "The shop", (ReportedChange(now, "down", now),)))
+    eventually(lambda: "The shop" in garant("location show kuma"))
+    changed = garant("location change kuma --add-target web --silent-after 0 --name", "The shop", "shop")
+    assert "trusted: True\nstate: new\ntargets: mail, shop, web\n" in changed
+    assert "has no target wep" in refusal("location change kuma --remove-target wep")
+    assert "targets: mail, shop\n" in garant("location change kuma --remove-target web")
+    assert "GARANT_AGENT_TOKEN=paris_" in garant("location token paris")
+    assert garant("location remove paris") == "removed: paris\n"
+    assert garant("location list").split()[-4:] == ["kuma", "json", "new", "2"]
+
+
+def test_the_receiver_is_watched_only_while_a_location_exists(topics: KafkaSettings, tmp_path: Path) -> None:
+    nowhere = f"http://127.0.0.1:{free_port()}"
+    page = StatusPage(
+        tmp_path / "home",
+        garant_status_receiver_url=RECEIVER,
+        garant_status_also_watch=f"receiver={nowhere},probe={nowhere}",
+        garant_status_conditions_every_s=0.2,
+        **dict.fromkeys(("garant_sla_url", "garant_billing_url", "garant_status_support_url"), nowhere),
+    )
+
+    def cases(name: str) -> list[str]:
+        found = accepted(page, "GET", "/conditions")
+        return [case["subject"] for one in found if one["name"] == name for case in one["cases"]]
+
+    page.start()
+    try:
+        page.wait_until_ready()
+        assert eventually(lambda: cases("unreachable")) == ["probe"]
+        accepted(page, "POST", "/locations", {"location": "paris"})
+        publish(topics, LocationHeard("paris", problem="its clock is wrong", problem_at=wall_clock()))
+        eventually(lambda: cases("unreachable") == ["probe", "receiver"])
+        eventually(lambda: cases("location_call_wrong") == ["paris"])
+    finally:
+        page.stop()

@@ -1,0 +1,120 @@
+"""`garant location`: the agents and other monitors that report over HTTPS."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from cli.commands.options import json_option
+from cli.commands.output import print_fields, print_json, print_rows, print_text
+from garant.client import STATUS
+from garant.client.status import locations as api
+
+app = click.Group(help="Add, see and remove the agents and other monitors that report over HTTPS.")
+
+_location = click.argument("location")
+_trusted = click.option(
+    "--trusted/--not-trusted", default=None, help="Whether a monitor's outages need no confirmation."
+)
+_silent_after = click.option(
+    "--silent-after",
+    "silent_after_minutes",
+    type=click.IntRange(min=0),
+    metavar="MINUTES",
+    help="How long a monitor may go without a sign of life; 0 if it sends none.",
+)
+
+
+@app.command("list")
+@json_option
+def list_locations(as_json: bool) -> None:
+    """List the added locations, and when each called last."""
+    columns = ("location", "monitor", "state", "heard_at", "targets", "problem")
+    print_rows(STATUS.call(api.LIST_LOCATIONS), columns, as_json, targets=lambda row: len(row.targets))
+
+
+@app.command("add")
+@_location
+@click.option("--monitor", metavar="FORMAT", help="Like alertmanager or json. Default: an agent of Garant.")
+@click.option("--target", "targets", multiple=True, help="A target to assign to it; may be repeated.")
+@_trusted
+@_silent_after
+@json_option
+def add_location(as_json: bool, **given: Any) -> None:
+    """Add a location, and show how to set it up."""
+    _print_token(STATUS.call(api.ADD_LOCATION, body=_body(given)), as_json)
+
+
+@app.command("show")
+@_location
+@json_option
+def show_location(location: str, as_json: bool) -> None:
+    """Show a location, what its monitor reported, and suggested corrections."""
+    (print_json if as_json else _print_details)(STATUS.call(api.GET_LOCATION, location))
+
+
+@app.command("change")
+@_location
+@click.option("--add-target", multiple=True, metavar="TARGET", help="May be repeated.")
+@click.option("--remove-target", multiple=True, metavar="TARGET", help="May be repeated.")
+@click.option("--name", nargs=2, multiple=True, metavar="NAME TARGET", help='The target of a name; "": none.')
+@click.option("--clear", multiple=True, metavar="NAME", help="A name whose outage is over.")
+@click.option("--dismiss", multiple=True, metavar="ID", help="A suggested correction that you do not want.")
+@_trusted
+@_silent_after
+def change_location(location: str, add_target: tuple[str], remove_target: tuple[str], **given: Any) -> None:
+    """Change a location's targets, or how its monitor counts."""
+    given["names"] = {name: target or None for name, target in given.pop("name")}
+    if add_target or remove_target:
+        present = STATUS.call(api.GET_LOCATION, location).targets
+        if unknown := [one for one in remove_target if one not in present]:
+            raise click.BadParameter(f"{location} has no target {unknown[0]}", param_hint="--remove-target")
+        given["targets"] = [one for one in (*present, *add_target) if one not in remove_target]
+    _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=_body(given)))
+
+
+@app.command("token")
+@_location
+@json_option
+def replace_token(location: str, as_json: bool) -> None:
+    """Give a location a new token. The old one stops working."""
+    _print_token(STATUS.call(api.REPLACE_LOCATION_TOKEN, location), as_json)
+
+
+@app.command("remove")
+@_location
+def remove_location(location: str) -> None:
+    """Take a location off its targets, and remove it."""
+    STATUS.call(api.REMOVE_LOCATION, location)
+    click.echo(f"removed: {location}")
+
+
+def _body(given: dict[str, Any]) -> dict[str, Any]:
+    body = {name: value for name, value in given.items() if value is not None}
+    return body | {"silent_after_minutes": None} if body.get("silent_after_minutes") == 0 else body
+
+
+def _print_token(answer: api.LocationToken, as_json: bool) -> None:
+    if as_json:
+        print_json(answer)
+        return
+    where = "Paste this into the monitor" if answer.location.monitor else "Run this on the agent's machine"
+    print_text(f"{where}. It contains the token, which is not shown again.\n\n{answer.setup}")
+    if answer.sign_of_life:
+        print_text(f"\nFor a sign of life, with --silent-after:\n\n{answer.sign_of_life}")
+    _warn_of_ties(answer.location)
+
+
+def _print_details(details: api.RemoteLocationDetails) -> None:
+    print_fields(dict(details, names=None, suggestions=None, tied_targets=None))
+    for rows in filter(None, (details.names, details.suggestions)):
+        click.echo()
+        print_rows(rows, dict(rows[0]))
+    _warn_of_ties(details)
+
+
+def _warn_of_ties(location: api.RemoteLocation) -> None:
+    if tied := ", ".join(location.tied_targets):
+        advice = "A tie leaves the state as it was. Use an odd number of locations that call regularly."
+        click.echo(f"warning: the votes on {tied} can tie. {advice}", err=True)

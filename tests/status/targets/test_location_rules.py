@@ -1,0 +1,215 @@
+"""Ties, suggested corrections and conditions of the locations that report over HTTPS, without Kafka."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from garant.events import (
+    Check,
+    DowntimeCorrected,
+    LocationConfigured,
+    LocationHeard,
+    MonitorReported,
+    ReportedChange,
+    TargetConfigured,
+    TargetStateChanged,
+)
+from garant.time import HOUR, MINUTE, parse_instant
+from services.status.conditions.finders import find_in_events
+from services.status.history.projection import ConfiguredTarget
+from services.status.history.target_history import TargetHistory, apply_event
+from services.status.locations.changes import apply_change
+from services.status.locations.findings import find_in_locations
+from services.status.locations.location_view import LocationViews
+from services.status.targets.latest_results import LatestResults
+from shared.conditions.collect import collect_conditions
+from shared.conditions.declarations import group_findings, read_declarations
+from shared.locations.heard import HeardLocations
+from shared.requests.status.locations import LocationChange
+from shared.settings import KafkaSettings
+from tests.status.projected_page import ProjectedPage
+
+START = parse_instant("2026-11-02T08:00:00Z")
+NOW = START + 5 * HOUR
+KINDS = {
+    "agent": {},
+    "quiet": {"monitor": "json"},
+    "lively": {"monitor": "json", "silent_after_s": 600},
+}
+
+
+def minute(number: float) -> Any:
+    return START + int(number * MINUTE)
+
+
+class Installation:
+    """The target `shop` with these `locations`. Those that are named after a kind were added at START."""
+
+    def __init__(self, *locations: str, **options: Any) -> None:
+        projection = ProjectedPage({"shop": ["shop"]}).projection
+        self.state, self.heard = projection.state, HeardLocations(KafkaSettings(), "test")
+        self.heard.is_read = True
+        self.views = LocationViews(projection, self.heard)
+        self.results = LatestResults(KafkaSettings(), lambda: NOW, lambda _: None)
+        target = TargetConfigured("shop", "Shop", "shop.ch", 10, (Check("icmp", True),), locations, 2, 2, "a")
+        self.state.configured["shop"] = ConfiguredTarget(target, START)
+        for name in locations:
+            if (kind := KINDS.get(name.rstrip("123"))) is not None:
+                self.state.locations[name] = LocationConfigured(name, "digest", START, "a", **kind, **options)
+        self.history = self.state.targets["shop"] = TargetHistory()
+
+    def measure(self, *states: tuple[float, Any]) -> None:
+        for at, state in states:
+            apply_event(self.history, TargetStateChanged("shop", minute(at), state, minute(at), ()))
+
+    def report(self, *changes: tuple[float, Any, float], alert: str = "a", name: str = "Shop") -> None:
+        """Each change has its minute, its state, and the minute in which it arrived."""
+        reported = tuple(ReportedChange(minute(at), state, minute(came)) for at, state, came in changes)
+        self.heard.apply(MonitorReported("quiet", alert, name, reported))
+        self.heard.apply(LocationHeard("quiet", reported[-1].received_at))
+
+    def suggested(self) -> list[str]:
+        found = self.views.describe_fully(self.state.locations["quiet"], NOW).suggestions
+        return [f"{one.state} {(one.starts_at or '')[11:16]}-{one.ends_at[11:16]}" for one in found]
+
+    def conditions(self, now: int = NOW) -> set[str]:
+        return {name for name, _ in find_in_locations(self.state, self.views, self.results, now)}
+
+
+@pytest.mark.parametrize(
+    ("locations", "can_tie"),
+    [
+        ("agent", False),
+        ("quiet", False),
+        ("agent local", True),
+        ("quiet local", True),
+        ("lively local", True),
+        ("quiet quiet2", True),
+        ("quiet agent local", True),
+        ("quiet quiet2 local", True),
+        ("lively agent local", False),
+        ("quiet quiet2 lively", False),
+    ],
+)
+def test_votes_can_tie_where_an_even_number_can_be_cast(locations: str, can_tie: bool) -> None:
+    site = Installation(*locations.split())
+    assert bool(site.views.describe(site.state.locations[locations.split()[0]], NOW).tied_targets) == can_tie
+
+
+@pytest.mark.parametrize(
+    ("measured", "reported", "suggested"),
+    [
+        pytest.param([(30, "down")], [(30, "down", 30)], [], id="in time"),
+        pytest.param([(30, "down")], [(10, "down", 30)], ["down 08:10-08:30"], id="late beginning"),
+        pytest.param([(10.5, "down")], [(10, "down", 30)], [], id="agents saw it"),
+        pytest.param([], [(-60, "down", 0.5)], [], id="before the history"),
+        pytest.param(
+            [(10, "down"), (50, "up")], [(10, "down", 10), (20, "up", 50)], ["up 08:20-08:50"], id="late end"
+        ),
+        pytest.param([], [(40, "up", 40)], ["down -08:40"], id="lost beginning"),
+        pytest.param([(20, "down"), (38, "up")], [(40, "up", 40)], [], id="lost, but agents saw it"),
+        pytest.param([(10, "down")], [(10, "down", 10), (15, "down", 15)], ["up -08:15"], id="lost end"),
+    ],
+)
+def test_a_correction_is_suggested_where_the_history_says_otherwise(
+    measured: list[Any], reported: list[Any], suggested: list[str]
+) -> None:
+    site = Installation("quiet")
+    site.measure((0, "up"), *measured)
+    site.report(*reported)
+    assert site.suggested() == suggested
+    assert ("correction_suggested" in site.conditions()) == bool(suggested)
+
+
+def test_nothing_is_suggested_for_time_that_staff_have_decided_on() -> None:
+    site = Installation("quiet")
+    site.measure((0, "up"))
+    site.report((10, "down", 30))
+    apply_event(
+        site.history, DowntimeCorrected("shop", minute(10), minute(20), "up", "false alarm", "a", NOW)
+    )
+    assert site.suggested() == []
+    cleared = Installation("quiet", cleared={"Shop": minute(20)})
+    cleared.measure((0, "up"), (10, "down"))
+    cleared.report((10, "down", 10), (60, "down", 60))
+    assert cleared.suggested() == []
+
+
+def test_the_late_end_of_one_alert_suggests_nothing_while_another_lasts() -> None:
+    site = Installation("quiet")
+    site.measure((0, "up"), (10, "down"))
+    site.report((10, "down", 10), (20, "up", 50))
+    site.report((15, "down", 15), alert="b")
+    assert site.suggested() == []
+    (name,) = site.views.describe_fully(site.state.locations["quiet"], NOW).names
+    assert (name.state, name.since) == ("down", "2026-11-02T08:15:00.000Z")
+
+
+def test_a_change_forgets_what_concerns_no_known_report() -> None:
+    site = Installation("quiet", cleared={"Shop": START, "Gone": START}, dismissed=("old",))
+    site.report((10, "down", 10))
+    before = site.state.locations["quiet"]
+    after = apply_change(before, LocationChange(), ["shop"], site.heard, NOW)
+    assert (after.cleared, after.dismissed) == ({"Shop": START}, ())
+    site.heard.is_read = False
+    assert apply_change(before, LocationChange(), ["shop"], site.heard, NOW) == before
+
+
+@pytest.mark.parametrize(
+    ("name", "called", "silent_from"), [("agent", 0, 16), ("agent", 1, 6), ("lively", 1, 12)]
+)
+def test_a_silent_location_is_urgent_unless_another_reports(name: str, called: int, silent_from: int) -> None:
+    site = Installation(name, "local")
+    if called:
+        site.heard.apply(LocationHeard(name, START))
+    assert site.conditions(minute(silent_from - 1)) == set()
+    assert site.conditions(minute(silent_from)) == {"last_location_not_calling"}
+    site.results.locations["local"] = minute(silent_from)
+    assert site.conditions(minute(silent_from)) == {"location_not_calling"}
+
+
+def test_a_monitor_without_a_sign_of_life_is_never_silent_and_stands_in_for_no_agent() -> None:
+    site = Installation("quiet", "agent")
+    site.heard.apply(LocationHeard("quiet", START))
+    found = find_in_locations(site.state, site.views, site.results, NOW)
+    assert [(name, case.subject) for name, case in found] == [("last_location_not_calling", "agent")]
+
+
+def test_a_refused_call_and_an_outage_without_a_target_need_a_person() -> None:
+    site = Installation("quiet")
+    site.report((10, "down", 10), name="Mail")
+    site.heard.apply(LocationHeard("quiet", minute(10), problem="it is no JSON", problem_at=minute(11)))
+    assert site.conditions() == {"outage_without_target", "location_call_wrong"}
+
+
+def test_nothing_is_claimed_of_locations_while_their_topic_cannot_be_read() -> None:
+    site = Installation("agent")
+    site.heard.is_read = False
+    assert site.views.describe(site.state.locations["agent"], START).state == "silent"
+    assert site.conditions() == {"locations_unreadable"}
+    site.state.locations.clear()
+    assert site.conditions() == set()
+
+
+@pytest.mark.parametrize(("locations", "is_missed"), [(["quiet"], False), (["quiet", "local"], True)])
+@pytest.mark.parametrize("votes", [{}, {"quiet": NOW}])
+def test_only_agents_count_for_missing_probe_results(
+    locations: list[str], is_missed: bool, votes: Any
+) -> None:
+    site = Installation(*locations)
+    site.results.locations = votes
+    assert ("no_probe_results" in dict(find_in_events(site.state, site.results, NOW))) == is_missed
+
+
+def test_a_silent_location_is_reported_by_one_service_only() -> None:
+    site = Installation("agent")
+    ((name, case),) = find_in_locations(site.state, site.views, site.results, NOW)
+    by_sla = [("location_silent", case.model_copy(update={"subject": one})) for one in ("agent", "local")]
+    kinds = {**read_declarations("services.status"), **read_declarations("services.sla")}
+    found = collect_conditions([], group_findings(kinds, [(name, case), *by_sla]))
+    assert [(one.name, [each.subject for each in one.cases]) for one in found] == [
+        (name, ["agent"]),
+        ("location_silent", ["local"]),
+    ]
