@@ -43,7 +43,7 @@ def list_locations(as_json: bool) -> None:
 @json_option
 def add_location(as_json: bool, **given: Any) -> None:
     """Add a location, and show how to set it up."""
-    _print_token(STATUS.call(api.ADD_LOCATION, body=_body(given)), as_json)
+    _print_token(STATUS.call(api.ADD_LOCATION, body=given), as_json)
 
 
 @app.command("show")
@@ -71,7 +71,7 @@ def change_location(location: str, add_target: tuple[str], remove_target: tuple[
         if unknown := [one for one in remove_target if one not in present]:
             raise click.BadParameter(f"{location} has no target {unknown[0]}", param_hint="--remove-target")
         given["targets"] = [one for one in (*present, *add_target) if one not in remove_target]
-    _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=_body(given)))
+    _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=given))
 
 
 @app.command("token")
@@ -88,11 +88,6 @@ def remove_location(location: str) -> None:
     """Take a location off its targets, and remove it."""
     STATUS.call(api.REMOVE_LOCATION, location)
     click.echo(f"removed: {location}")
-
-
-def _body(given: dict[str, Any]) -> dict[str, Any]:
-    body = {name: value for name, value in given.items() if value is not None}
-    return body | {"silent_after_minutes": None} if body.get("silent_after_minutes") == 0 else body
 
 
 def _print_token(answer: api.LocationToken, as_json: bool) -> None:

@@ -12,8 +12,9 @@ from shared.targets.checks import TARGET
 _Name = Annotated[str, Field(min_length=1, max_length=200)]
 _SilentAfter = Annotated[
     int | None,
-    Field(ge=1, le=10_080, description="For a monitor that sends a sign of life; null: it sends none"),
+    Field(ge=0, le=10_080, description="For a monitor that sends a sign of life; 0 or null: it sends none"),
 ]
+"""It takes 0 because `garant.client` leaves out the fields of a body that are None."""
 
 
 class NewLocation(RequestBody):
