@@ -10,6 +10,7 @@ from cli.commands.options import json_option
 from cli.commands.output import print_fields, print_json, print_rows, print_text
 from garant.client import STATUS
 from garant.client.status import locations as api
+from garant.errors import OperatorError
 
 app = click.Group(help="Add, see and remove the agents and other monitors that report over HTTPS.")
 
@@ -69,7 +70,7 @@ def change_location(location: str, add_target: tuple[str], remove_target: tuple[
     if add_target or remove_target:
         present = STATUS.call(api.GET_LOCATION, location).targets
         if unknown := [one for one in remove_target if one not in present]:
-            raise click.BadParameter(f"{location} has no target {unknown[0]}", param_hint="--remove-target")
+            raise OperatorError(f"{location} has no target {unknown[0]}; `garant location show` lists them")
         given["targets"] = [one for one in (*present, *add_target) if one not in remove_target]
     _print_details(STATUS.call(api.CHANGE_LOCATION, location, body=given))
 

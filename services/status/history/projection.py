@@ -300,8 +300,11 @@ class PageProjection:
                 self.state.former_names[removed] = last.event.name
                 self.state.declared.pop(removed, None)
         elif not event.trial:
+            last = self.state.configured.get(event.target)
             self.state.configured[event.target] = ConfiguredTarget(event, timestamp_ms)
             self.watch.note(event.target)
+            if last and (last.event.name, last.event.page_group) == (event.name, event.page_group):
+                return False  # making all components anew is slow, and one new location can change thousands
         before = self.config
         self._update_components()
         return self.config != before
