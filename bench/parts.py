@@ -24,6 +24,7 @@ from bench import (
     one_server,
     outage_import,
     probe,
+    receiver,
     restart,
     sent_invoices,
     shared_server,
@@ -89,6 +90,10 @@ def _agent(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
         ):
             line = alone(partial(probe.measure, kafka=True), asked, chosen.seconds)
         yield {"part": "agent", "asked_per_second": asked, **line}
+
+
+def _receiver(settings: KafkaSettings, _: Namespace) -> Iterator[Line]:
+    yield receiver.measure(settings)
 
 
 def _disk(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
@@ -182,6 +187,7 @@ PARTS = {
     "replay": Part(_replay, (year.rows,), ("years",)),
     "explain": Part(_explain, (explain.rows,), ("customers",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
+    "receiver": Part(_receiver, (receiver.rows,)),
     "disk": Part(_disk, (disk.rows,)),
     "billing-rest": Part(_billing_rest, (billing_rest.rows,), ("customers",)),
     "invoice-day": Part(_invoice_day, (invoice_day.rows,), ("invoices",)),
