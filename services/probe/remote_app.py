@@ -7,9 +7,9 @@ import socket
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from garant.client import RequestRefused
+from garant.events import AgentCondition
 from garant.time import Instant
 from services.probe.configuration.agents_file import Configuration, load
 from services.probe.configuration.authorities import list_authorities
@@ -89,10 +89,10 @@ class _RemoteAgent(AgentProcess):
             await asyncio.sleep(_CHECK_IN_EVERY_S)
 
 
-async def _list_cases(watch: ConditionWatch) -> tuple[tuple[str, dict[str, Any]], ...]:
-    """The cases that need a person, each with the name of its condition."""
+async def _list_cases(watch: ConditionWatch) -> tuple[AgentCondition, ...]:
+    """The cases of the agent's conditions that need a person."""
     return tuple(
-        (condition.name, case.model_dump())
+        AgentCondition(condition.name, case.subject[:200], case.value, case.stage)
         for condition in await watch.read()
         for case in [one for one in condition.cases if not one.is_pending][:_MOST_CASES]
     )

@@ -48,25 +48,32 @@ class Report(NamedTuple):
         return sha256(f"{self.name}\n{self.alert}".encode()).hexdigest()[:24]
 
 
-def add_report(before: MonitorReported | None, location: str, report: Report, now: int) -> MonitorReported:
+def add_report(
+    before: MonitorReported | None, location: LocationConfigured, report: Report, now: int
+) -> MonitorReported:
     """The alert after a report that arrived `now`; `before` itself if the report only repeats something.
     Changes are ordered by their own time, so an older one never overrides a newer one."""
+    known = before.changes if before else ()
+    if before is not None:
+        if any((one.at, one.state) == (report.at, report.state) for one in known):
+            return before
+        # Once staff have cleared an outage, any other word that it lasts is news.
+        is_cleared = known[-1].state == "down" and not is_down(before, location)
+        if not is_cleared and _is_reminder(known, report, now):
+            return before
     change = ReportedChange(Instant(now if report.at is None else report.at), report.state, Instant(now))
-    if before is not None and _is_repeated(before.changes, report, now):
-        return before
-    changes = sorted((*(before.changes if before else ()), change), key=lambda one: one.at)
-    return MonitorReported(location, report.alert_id, report.name, tuple(changes[-MAX_CHANGES:]))
+    changes = sorted((*known, change), key=lambda one: one.at)
+    return MonitorReported(location.location, report.alert_id, report.name, tuple(changes[-MAX_CHANGES:]))
 
 
-def _is_repeated(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
-    if report.at is None:
-        last = changes[-1]
-        is_news = report.state == "up" and now - last.received_at > _REPEATED_WITHIN_MS
-        return last.state == report.state and (report.is_reminder or not is_news)
-    earlier = [one for one in changes if one.at <= report.at]
-    if report.is_reminder and earlier and earlier[-1].state == report.state:
-        return True
-    return any((one.at, one.state) == (report.at, report.state) for one in changes)
+def _is_reminder(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
+    """Whether a report only restates the state before it. Without a time, only an "up" that comes much later
+    does not: monitors remind of outages alone."""
+    earlier = [one for one in changes if report.at is None or one.at <= report.at]
+    if not earlier or earlier[-1].state != report.state:
+        return False
+    is_soon = now - earlier[-1].received_at <= _REPEATED_WITHIN_MS
+    return report.is_reminder or (report.at is None and (report.state == "down" or is_soon))
 
 
 def is_down(alert: MonitorReported, location: LocationConfigured) -> bool:

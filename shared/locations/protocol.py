@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import secrets
 from hashlib import sha256
-from typing import Annotated, Any
+from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from garant.events import CheckOutcome, TargetConfigured
+from garant.events import AgentCondition, CheckOutcome, TargetConfigured
 from garant.time import Instant
 
 PATH_PREFIX = "/receiver"
@@ -37,11 +37,11 @@ def digest_token(token: str) -> str:
 
 class CheckIn(Struct, frozen=True):
     """An agent asks for its targets. `version` is that of the last answer that it got since it started, and
-    `clock` its own time. Once a minute it sends its `conditions`: each one's name, with a `ConditionCase`."""
+    `clock` its own time. Once a minute it sends its `conditions`."""
 
     clock: Instant
     version: int | None = None
-    conditions: Annotated[tuple[tuple[str, dict[str, Any]], ...], Meta(max_length=1_000)] | None = None
+    conditions: Annotated[tuple[AgentCondition, ...], Meta(max_length=1_000)] | None = None
 
 
 class Assignment(Struct, frozen=True):

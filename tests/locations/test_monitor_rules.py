@@ -15,12 +15,12 @@ from tests.locations.receiver import location, target
 KUMA = location("kuma", "json")
 
 
-def alert_after(*calls):
+def alert_after(*calls, monitor=KUMA):
     """Each call is a state, its time or None, and when it arrives; times are in minutes."""
     alert = None
     for state, at, arrival, *is_reminder in calls:
         report = Report("shop", state, at and at * MINUTE, "", *is_reminder)
-        alert = monitors.add_report(alert, "kuma", report, arrival * MINUTE)
+        alert = monitors.add_report(alert, monitor, report, arrival * MINUTE)
     return alert
 
 
@@ -61,8 +61,13 @@ def test_late_and_lost_calls_leave_spans_for_staff_to_correct(calls, spans):
 def test_an_outage_that_staff_have_cleared_stays_over_until_the_next_one():
     cleared = location("kuma", "json", cleared={"shop": Instant(15 * MINUTE)})
     assert monitors.is_down(alert_after(("down", 10, 10)), KUMA)
-    assert not monitors.is_down(alert_after(("down", 10, 10), ("down", 10, 20)), cleared)
-    assert monitors.is_down(alert_after(("down", 10, 10), ("down", 20, 20)), cleared)
+    for call, is_down in {
+        ("down", 10, 20): False,
+        ("down", 20, 20): True,
+        ("down", None, 20): True,
+        ("down", 20, 20, True): True,
+    }.items():
+        assert monitors.is_down(alert_after(("down", 10, 10), call, monitor=cleared), cleared) is is_down
 
 
 def test_a_name_belongs_to_the_chosen_target_or_to_an_assigned_one_that_is_called_so():

@@ -77,7 +77,7 @@ def test_an_agent_sees_and_reports_only_its_own_targets(receiver):
     for answer, status, words in refusals:
         assert (answer.status, words in answer.json()["detail"]) == (status, True), answer.text
 
-    conditions = [["results_lost", {"value": 3}]]
+    conditions = [{"name": "results_lost", "value": 3}]
     receiver.as_agent(
         "paris", "check-in", {"clock": format_instant(wall_clock() - HOUR), "conditions": conditions}
     )

@@ -237,7 +237,7 @@ async def test_an_agent_that_may_not_ping_starts_and_reports_its_conditions(rece
 
     def list_unknown() -> list[str]:
         sent = [case for one in receiver.check_ins for case in one["conditions"]]
-        return [case["subject"] for name, case in sent if name == "check_unknown"]
+        return [case["subject"] for case in sent if case["name"] == "check_unknown"]
 
     async with running(receiver.url) as until:
         await until(lambda: len(receiver.list_results("shop")) >= 2)

@@ -8,11 +8,10 @@ from contextlib import aclosing, asynccontextmanager, suppress
 
 import structlog
 from aiokafka.errors import KafkaError
-from msgspec import convert
 from msgspec.structs import replace
 
 from garant.errors import InvalidRequest, OperatorError, Unavailable
-from garant.events import AgentCondition, CheckOutcome, LocationConfigured, LocationHeard, MonitorReported
+from garant.events import CheckOutcome, LocationConfigured, LocationHeard, MonitorReported
 from garant.time import MINUTE, SECOND, Instant, format_instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.receiver.assignments import Assignments, declare_target
@@ -80,10 +79,7 @@ class Intake:
             side = "ahead of" if call.clock > now else "behind"
             problem = f"The agent's clock is over a minute {side} the server's. Synchronise both with NTP."
         before = before or LocationHeard(name)
-        conditions = before.conditions
-        if call.conditions is not None:
-            cases = [{**case, "name": condition} for condition, case in call.conditions]
-            conditions = convert(cases, tuple[AgentCondition, ...])
+        conditions = before.conditions if call.conditions is None else call.conditions
         reported_at = self._results_at.get(name, before.reported_at)
         heard = LocationHeard(name, now, reported_at, problem, now if problem else None, conditions)
         is_due = not 0 <= now - (before.at or 0) < _NOTE_AGENT_EVERY_MS
@@ -132,7 +128,7 @@ class Intake:
                 at = format_instant(report.at)
                 raise InvalidRequest(f"The time {at} is in the future. Check the monitor's clock and zone.")
             before = known.get(report.alert_id)
-            if (after := monitors.add_report(before, location.location, report, now)) is not before:
+            if (after := monitors.add_report(before, location, report, now)) is not before:
                 known[after.alert] = changed[after.alert] = after
         ended = (one for one in known.values() if not monitors.is_down(one, location))
         oldest = sorted(ended, key=lambda one: one.changes[-1].received_at)[: max(len(known) - MAX_ALERTS, 0)]

@@ -17,7 +17,7 @@ from garant.events import LocationConfigured
 from garant.events.codec import Undecodable, decode_as, encode
 from services.probe.receiver.intake import Intake
 from shared.locations import protocol
-from shared.locations.formats import FORMATS, read_call
+from shared.locations.formats import read_call
 
 T = TypeVar("T")
 
@@ -86,12 +86,10 @@ def location_routes(intake: Intake, registry: CollectorRegistry) -> list[Route]:
         location = admit(request, is_monitor=True)
         try:
             limit.check(location.location)
-            if location.monitor not in FORMATS:
-                raise InvalidRequest("The receiver is older than this location's format. Upgrade it.")
             body = await request.body()
             if request.url.query and not body:
                 raise InvalidRequest("Send a report as JSON in a POST, and a sign of life without a query.")
-            reports = read_call(location.monitor, body) if body else None
+            reports = read_call(location.monitor or "", body) if body else None
             await intake.take_call(location, reports)
         except (HTTPException, InvalidRequest) as error:
             await intake.note_refusal(

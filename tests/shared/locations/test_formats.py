@@ -13,6 +13,7 @@ from garant.events.codec import encode
 from garant.time import MINUTE, parse_instant
 from shared.locations.formats import FORMATS, read_call
 from shared.locations.monitors import Report, add_report, find_missed_spans
+from tests.locations.receiver import location
 
 START = parse_instant("2026-11-01T09:30:00Z")
 END = START + 5 * MINUTE
@@ -137,7 +138,7 @@ def test_the_start_that_uptime_kuma_repeats_is_the_same_change(stored):
         (heartbeat(1, "2026-11-01 09:35:00.900", lastDownTime=stored), END),
     ):
         for report in read("uptime-kuma", call):
-            known = add_report(known, "kuma", report, now)
+            known = add_report(known, location("kuma"), report, now)
     assert [(one.at, one.state) for one in known.changes] == [(START, "down"), (END, "up")]
     assert not list(find_missed_spans(known, 0, MINUTE))
 
@@ -305,4 +306,4 @@ def test_any_value_in_any_field_is_refused_or_can_be_stored(monitor, value, data
     except InvalidRequest:
         return
     for report in reports:
-        assert encode(add_report(None, "location", report, END))
+        assert encode(add_report(None, location("kuma"), report, END))
