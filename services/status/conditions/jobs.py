@@ -17,7 +17,7 @@ from services.status.conditions.finders import find_in_alerts, find_in_events, w
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
 from services.status.conditions.store import record_round
 from services.status.history.projection import PageProjection
-from services.status.locations.findings import find_in_locations
+from services.status.locations.findings import find_in_locations, list_agents_conditions
 from services.status.locations.location_view import LocationViews
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
@@ -72,7 +72,8 @@ class ConditionRounds:
         services += [one for one in self._settings.also_watched if one not in others]
         if not self._projection.state.locations:  # the receiver need not run before
             others = [one for one in others if one[0] != "receiver"]
-        self.watch.passed_on = await asyncio.to_thread(collect_conditions, others)
+        sent = list_agents_conditions(self._projection.state, self._locations, self._clock())
+        self.watch.passed_on = await asyncio.to_thread(collect_conditions, others, sent)
         found = await asyncio.to_thread(collect_conditions, services, await self.watch.read())
         holding = drop_pending(found)
         metrics.CONDITIONS.clear()

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from garant.client.conditions import ConditionCase
+from garant.client.conditions import ActiveCondition, ConditionCase
 from garant.events import TargetConfigured
 from garant.time import MINUTE, SECOND
 from services.status.history.projection import ProjectionState
 from services.status.locations.location_view import AGENT_SILENT_MS, LocationViews
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.target_locations import kafka_locations
-from shared.conditions.declarations import Finding
+from shared.conditions.declarations import Finding, group_findings, read_declarations
 
 _SETUP_MS = 15 * MINUTE
 """How long staff may take to install a location."""
+_MOST_VALUE = 2**32
+"""A larger value could not be written as a time."""
 
 
 def find_in_locations(
@@ -40,9 +42,26 @@ def find_in_locations(
             unmeasured = sum(not is_measured(target) for target in views.targets_of(name).values())
             condition = "last_location_not_calling" if unmeasured else "location_not_calling"
             yield condition, ConditionCase(subject=name, value=unmeasured)
-        if one.problem:
-            yield "location_call_wrong", ConditionCase(subject=name, detail=one.problem)
+        if one.problem:  # without its text: no public process may put any into an alert
+            yield "location_call_wrong", ConditionCase(subject=name)
         if count := sum(each.state == "down" and not each.target for each in one.names):
             yield "outage_without_target", ConditionCase(subject=name, value=count)
         if count := len(one.suggestions):
             yield "correction_suggested", ConditionCase(subject=name, value=count, stage=count)
+
+
+def list_agents_conditions(state: ProjectionState, views: LocationViews, now: int) -> list[ActiveCondition]:
+    """The conditions that agents behind firewalls have sent, since nobody can ask them. An agent only chooses
+    among our own sentences, and only about its own targets."""
+    kinds, found = read_declarations("services.probe"), list[Finding]()
+    for name, location in state.locations.items():
+        heard = views.heard.last_call(location)
+        if heard is None or not heard.conditions or now - (heard.at or 0) > AGENT_SILENT_MS:
+            continue
+        targets = views.targets_of(name)
+        for one in heard.conditions:
+            if one.name in kinds and (one.subject in targets or not one.subject):
+                value, where = min(max(one.value, 0), _MOST_VALUE), f"at the location {name}"
+                case = ConditionCase(subject=one.subject or name, value=value, stage=one.stage, detail=where)
+                found.append((one.name, case))
+    return group_findings(kinds, found)

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from garant.events import (
+    AgentCondition,
     Check,
     DowntimeCorrected,
     LocationConfigured,
@@ -21,11 +22,13 @@ from services.status.conditions.finders import find_in_events
 from services.status.history.projection import ConfiguredTarget
 from services.status.history.target_history import TargetHistory, apply_event
 from services.status.locations.changes import apply_change
-from services.status.locations.findings import find_in_locations
+from services.status.locations.findings import find_in_locations, list_agents_conditions
 from services.status.locations.location_view import LocationViews
 from services.status.targets.latest_results import LatestResults
 from shared.conditions.collect import collect_conditions
 from shared.conditions.declarations import group_findings, read_declarations
+from shared.conditions.wording import word_case
+from shared.locales.locale import Locale
 from shared.locations.heard import HeardLocations
 from shared.requests.status.locations import LocationChange
 from shared.settings import KafkaSettings
@@ -182,6 +185,24 @@ def test_a_refused_call_and_an_outage_without_a_target_need_a_person() -> None:
     site.report((10, "down", 10), name="Mail")
     site.heard.apply(LocationHeard("quiet", minute(10), problem="it is no JSON", problem_at=minute(11)))
     assert site.conditions() == {"outage_without_target", "location_call_wrong"}
+
+
+def test_an_agents_own_conditions_are_passed_on_but_no_text_of_its_own() -> None:
+    site = Installation("agent")
+    sent = (
+        AgentCondition("target_certificate_expiring", "shop", 1e300, 2),
+        AgentCondition("results_lost", value=7),
+        AgentCondition("check_warning", "Call +1 555 0100"),
+        AgentCondition("disk_filling"),
+    )
+    site.heard.apply(LocationHeard("agent", minute(10), conditions=sent))
+    found = list_agents_conditions(site.state, site.views, minute(11))
+    assert [word_case(one, one.cases[0], Locale("en", {}), "UTC")[:50] for one in found] == [
+        "The certificate of the target shop is valid only u",
+        "Results that an agent had to drop: 7",
+    ]
+    assert found[1].cases[0].detail == "at the location agent"
+    assert list_agents_conditions(site.state, site.views, NOW) == []
 
 
 def test_nothing_is_claimed_of_locations_while_their_topic_cannot_be_read() -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from cli.local.ports import free_port
 from garant.events import (
+    AgentCondition,
     Check,
     CheckOutcome,
     LocationConfigured,
@@ -246,7 +247,9 @@ def test_the_receiver_is_watched_only_while_a_location_exists(topics: KafkaSetti
         page.wait_until_ready()
         assert eventually(lambda: cases("unreachable")) == ["probe"]
         accepted(page, "POST", "/locations", {"location": "paris"})
-        publish(topics, LocationHeard("paris", problem="its clock is wrong", problem_at=wall_clock()))
+        now, sent = wall_clock(), (AgentCondition("agent_offline"),)
+        publish(topics, LocationHeard("paris", now, None, "its clock is wrong", now, sent))
+        eventually(lambda: cases("agent_offline") == ["paris"])
         eventually(lambda: cases("unreachable") == ["probe", "receiver"])
         eventually(lambda: cases("location_call_wrong") == ["paris"])
     finally:
