@@ -51,7 +51,7 @@ def add_location(as_json: bool, **given: Any) -> None:
 @_location
 @json_option
 def show_location(location: str, as_json: bool) -> None:
-    """Show a location, what its monitor reported, and suggested corrections."""
+    """Show a location, its reports and suggested corrections."""
     (print_json if as_json else _print_details)(STATUS.call(api.GET_LOCATION, location))
 
 
@@ -104,7 +104,8 @@ def _print_token(answer: api.LocationToken, as_json: bool) -> None:
 
 def _print_details(details: api.RemoteLocationDetails) -> None:
     print_fields(dict(details, names=None, suggestions=None, tied_targets=None))
-    for rows in filter(None, (details.names, details.suggestions)):
+    tables: list[list[Any]] = [details.names, details.suggestions]
+    for rows in filter(None, tables):
         click.echo()
         print_rows(rows, dict(rows[0]))
     _warn_of_ties(details)

@@ -60,21 +60,22 @@ class LocationViews:
         )
         state = "new" if heard.at is None else "silent" if is_overdue else "reporting"
         unknown = self.unreadable and f"Its calls cannot be read from Kafka: {self.unreadable}"
-        return RemoteLocation(
-            location=location.location,
-            monitor=location.monitor,
-            trusted=location.trusted,
-            silent_after_minutes=location.silent_after_s and location.silent_after_s // 60,
-            state="silent" if unknown else state,
-            heard_at=heard.at,
-            reported_at=heard.reported_at,
-            problem=unknown or heard.problem,
-            problem_at=now if unknown else heard.problem_at,
-            targets=sorted(targets),
-            tied_targets=sorted(name for name, one in targets.items() if self._could_tie(one)),
-            author=location.author,
-            added_at=location.added_at,
-        )
+        fields = {
+            "location": location.location,
+            "monitor": location.monitor,
+            "trusted": location.trusted,
+            "silent_after_minutes": location.silent_after_s and location.silent_after_s // 60,
+            "state": "silent" if unknown else state,
+            "heard_at": heard.at,
+            "reported_at": heard.reported_at,
+            "problem": unknown or heard.problem,
+            "problem_at": now if unknown else heard.problem_at,
+            "targets": sorted(targets),
+            "tied_targets": sorted(name for name, one in targets.items() if self._could_tie(one)),
+            "author": location.author,
+            "added_at": location.added_at,
+        }
+        return RemoteLocation.model_validate(fields)
 
     def describe_fully(self, location: LocationConfigured, now: int) -> RemoteLocationDetails:
         """The location with a monitor's names, and the corrections that its calls suggest."""
