@@ -1,10 +1,11 @@
-"""The command that installs an agent on another machine."""
+"""What connects a location: the command that installs an agent, or what to paste into a monitor."""
 
 from __future__ import annotations
 
 from shlex import quote
 
-from shared.locations.protocol import INSTALL_PATH
+from shared.locations.formats import FORMATS
+from shared.locations.protocol import INSTALL_PATH, MONITOR_PATH
 
 
 def install_command(receiver_url: str, token: str) -> str:
@@ -16,3 +17,11 @@ def install_command(receiver_url: str, token: str) -> str:
     url = receiver_url.rstrip("/")
     settings = f"GARANT_AGENT_URL={quote(url)} GARANT_AGENT_TOKEN={quote(token)}"
     return f"curl -fsS {quote(url + INSTALL_PATH)} | {settings} sh"
+
+
+def describe_setup(monitor: str | None, receiver_url: str, token: str) -> tuple[str, str | None]:
+    """What staff paste to connect a location, and what makes a monitor send its sign of life."""
+    if monitor is None:
+        return install_command(receiver_url, token), None
+    texts, address = FORMATS[monitor], f"{receiver_url.rstrip('/')}{MONITOR_PATH}/{token}"
+    return texts.setup.replace("{address}", address), texts.sign_of_life.replace("{address}", address)

@@ -43,6 +43,8 @@ def check_links_and_searches(address):
         "/credits/{credit:path}",
         "/customers/{account}/contacts/{contact}",
         "/invoices/{number}/pdf",
+        "/locations",
+        "/locations/new",
         "/status-page/incidents/{incident}",
         "/targets/{target}/change",
         "/terms/versions/{version}",

@@ -18,7 +18,7 @@ from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 
-SCREENS = [screen.name for screen in find_screens()]
+SCREENS = [*(screen.name for screen in find_screens()), "locations/new"]
 
 
 @pytest.fixture

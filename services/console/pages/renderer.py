@@ -20,6 +20,7 @@ from shared.figures.late_wording import late_locale, word_late_fact
 from shared.figures.month_wording import word_termination, word_ticket_changes, word_zero_credit
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.locations.formats import FORMATS
 from shared.targets.kinds import list_kinds
 
 _PACKAGE = "services.console"
@@ -104,6 +105,7 @@ def _environment() -> Environment:
     environment.globals.update(word_termination=word_termination, word_zero_credit=word_zero_credit)
     environment.globals.update(word_ticket_changes=word_ticket_changes, list_check_kinds=list_kinds)
     environment.globals.update(word_blocked=word_blocked, word_invoicing_limits=word_invoicing_limits)
+    environment.globals.update(name_monitor=lambda key: FORMATS[key].product)
     icons: Any = environment.get_template("layout/icons.html").module
     icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment

@@ -16,6 +16,7 @@ class MenuEntry(Protocol):
     name: str
     position: int
     shortcut: str
+    parent: str
 
 
 @cache

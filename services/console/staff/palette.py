@@ -31,7 +31,7 @@ def search_screens(request: RequestContext, text: str) -> SearchResults:
     """Runs the searches of all screens at the same time, each with the texts of its own screen."""
     links = list(request.links())
     screens = [
-        Match(link["name"], link["url"], f"g {link['shortcut']}")
+        Match(link["name"], link["url"], link["shortcut"] and f"g {link['shortcut']}")
         for link in links
         if matches(text, link["name"])
     ]

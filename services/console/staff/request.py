@@ -66,10 +66,11 @@ class RequestContext(PageContext):
         self, request: Request, console: Console, session: Session | None, form: FormData | None = None
     ) -> None:
         self.console, self.session = console, session
-        known = {screen.name for screen in read_menu()}
+        parents = {screen.name: screen.parent for screen in read_menu()}
         name = request.url.path.split("/")[1]
-        screen = name if name in known else "layout"
-        locale = read_locale(choose_language(request, LANGUAGE_COOKIE), screen)
+        screen = name if name in parents else "layout"
+        self.menu_entry = parents.get(screen) or screen
+        locale = read_locale(choose_language(request, LANGUAGE_COOKIE), self.menu_entry, screen)
         secure = console.settings.secure
         super().__init__(
             request, screen, locale, form, now=console.clock(), calls=console.calls, secure=secure
@@ -182,7 +183,7 @@ class RequestContext(PageContext):
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
     def links(self) -> Iterator[dict[str, str]]:
-        """The screens in the menu, in this person's language."""
+        """The screens, in this person's language. Those that are not in the menu have no shortcut."""
         for screen in read_menu():
             name = read_locale(self.locale.language, screen.name).text("screen")
             yield {"id": screen.name, "url": f"/{screen.name}", "name": name, "shortcut": screen.shortcut}

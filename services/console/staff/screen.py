@@ -35,10 +35,11 @@ Search = Callable[[RequestContext, str], Iterable[Match]]
 
 class Screen:
     """`name` is the first part of its addresses, and the name of its template folder. `position` is its place
-    in the menu, and `shortcut` the letter that follows g on the keyboard."""
+    in the menu, and `shortcut` the letter that follows g on the keyboard. A screen with a `parent` is not in
+    the menu: it is reached from that screen, and has that screen's texts beside its own."""
 
-    def __init__(self, name: str, *, position: int, shortcut: str) -> None:
-        self.name, self.position, self.shortcut = name, position, shortcut
+    def __init__(self, name: str, *, position: int, shortcut: str, parent: str = "") -> None:
+        self.name, self.position, self.shortcut, self.parent = name, position, shortcut, parent
         self.routes = APIRouter(prefix=f"/{name}", default_response_class=HTMLResponse)
         self.searches: list[Search] = []
 

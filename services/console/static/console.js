@@ -16,6 +16,7 @@ let answers = 0;
 let answersBefore = 0;
 
 async function reload() {
+  if (content().querySelector("[data-once]")) return; /* such as a token, which no later answer has */
   if (reloading) { reloadAgain = true; return; }
   reloading = true;
   answersBefore = answers;
@@ -231,7 +232,10 @@ htmx.defineExtension("morph", {
 
 /* After the answer to a form one goes on with what is wrong in it, or with the first field of the next page. */
 function placeCursor() {
-  (content().querySelector("[aria-invalid]") ?? content().querySelector("[autofocus]"))?.focus();
+  const wrong = content().querySelector("[aria-invalid]");
+  (wrong ?? content().querySelector("[autofocus]"))?.focus();
+  /* A message without a field may be far above the button that was pressed. */
+  if (!wrong) content().querySelector("form :is(.bad, .error)[role=alert]:not([hidden])")?.scrollIntoView({ block: "nearest" });
 }
 
 /* The keyboard. An element with data-key is clicked by it; two keys after one another are written "g t". */
@@ -286,6 +290,14 @@ function insertText(element) {
   field.focus();
   field.setRangeText(element.value, field.selectionStart, field.selectionEnd, "end");
   field.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
+/* A button with data-copy copies the text of the element with that id. Without https there is only the older way. */
+async function copyText(button) {
+  const source = document.getElementById(button.dataset.copy);
+  getSelection().selectAllChildren(source);
+  const isCopied = await navigator.clipboard?.writeText(source.textContent).then(() => true, () => false);
+  if (isCopied || document.execCommand("copy")) button.textContent = button.dataset.copied;
 }
 
 /* A frame that shows a page in full, so that only the window scrolls. */
@@ -367,6 +379,7 @@ if (document.body.dataset.person !== undefined) {
     else if (event.target.closest("[data-help]")) openHelp();
     else if (event.target.closest("[data-choose-files]")) openFileChoice(event.target.closest("form"));
     else if (event.target.closest("[data-insert]")) insertText(event.target.closest("[data-insert]"));
+    else if (event.target.closest("[data-copy]")) copyText(event.target.closest("[data-copy]"));
     else if (event.target instanceof HTMLDialogElement) event.target.close();
   });
   document.getElementById("palette").addEventListener("keydown", keyInPalette);
@@ -424,6 +437,8 @@ if (document.body.dataset.person !== undefined) {
     if (event.detail.requestConfig.elt.matches("form[method=post]")) { answers += 1; placeCursor(); }
   });
   setInterval(() => { if (!document.hidden && content().dataset.live) reload(); }, 60000);
+  /* A page with data-waiting waits for something that no event announces. */
+  setInterval(() => { if (!document.hidden && content().querySelector("[data-waiting]")) reload(); }, 4000);
   restoreDrafts();
   listen();
 }

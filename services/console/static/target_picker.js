@@ -1,4 +1,4 @@
-/* The list from which a subscription's targets are picked (customers/parts.html). Of a thousand it shows those that
+/* The list from which targets are picked (`offered_targets` in layout/ui.html). Of a thousand it shows those that
 are ticked and the first few that the typed words find, so that Tab and a thumb get past it. */
 "use strict";
 

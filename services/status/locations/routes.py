@@ -27,8 +27,8 @@ from services.status.targets.target_locations import kafka_locations
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 from shared.locations.formats import FORMATS
-from shared.locations.protocol import MONITOR_PATH, digest_token, new_token
-from shared.locations.setup import install_command
+from shared.locations.protocol import digest_token, new_token
+from shared.locations.setup import describe_setup
 from shared.requests.status.locations import LocationChange, NewLocation
 from shared.topics import LOCATION_KEY_PREFIX, PROBE_TARGETS
 
@@ -93,12 +93,7 @@ def location_routes(
         if not url:
             raise Conflict(_RECEIVER_OFF)
         token = new_token(location.location)
-        setup, sign_of_life = install_command(url, token), None
-        if location.monitor:
-            form, address = FORMATS[location.monitor], f"{url}{MONITOR_PATH}/{token}"
-            setup, sign_of_life = (
-                one.replace("{address}", address) for one in (form.setup, form.sign_of_life)
-            )
+        setup, sign_of_life = describe_setup(location.monitor, url, token)
         shown = views.describe(
             await save(replace(location, token_sha256=digest_token(token)), changed), clock()
         )

@@ -26,14 +26,21 @@ class TargetChoice(Struct, frozen=True):
 
 class TargetPicker:
     """`present` are the targets that the subscription has: they may stay, whether they are probed or not.
+    Only targets that are configured in one of the `sources` are offered.
 
     The browser keeps the ticked ids in the one field `picked`, as a form may have only 1,000 fields."""
 
-    def __init__(self, request: RequestContext, present: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        request: RequestContext,
+        present: Sequence[str] = (),
+        sources: Sequence[str] = ("console", "file"),
+    ) -> None:
         self._form, self._present = request.form, list(present)
         rows = request.start(lambda: request.status.read_all(LIST_TARGETS))()
         self.is_away = rows is None
-        self.probed = {one.target: one.name for one in rows or () if one.source}
+        self.offered = [one for one in rows or () if one.source in sources]
+        self.probed = {one.target: one.name for one in self.offered}
         self._nearest: str | None = None
 
     @property

@@ -1,8 +1,9 @@
-"""The agents' reasons and warnings in people's words: what was found, and what to do about it."""
+"""The reasons of agents and monitors in people's words: what was found, and what to do about it."""
 
 from __future__ import annotations
 
 from shared.locales.locale import Locale
+from shared.locations.monitors import NEVER_CALLED, NO_OUTAGE_REPORTED, NO_SIGN_OF_LIFE, REPORTED_BY
 
 _REASONS = {
     "refused": "refused",
@@ -47,6 +48,10 @@ _REASONS = {
     "agent: body ": "not_searched",
     "agent: secret ": "secret",
     "agent: ca_file ": "ca_file",
+    NEVER_CALLED: "never_called",
+    NO_SIGN_OF_LIFE: "no_sign_of_life",
+    NO_OUTAGE_REPORTED: "no_outage_reported",
+    REPORTED_BY: "reported",
 }
 """What begins a reason, and the end of the names of its texts. The first that fits counts."""
 

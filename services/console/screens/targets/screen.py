@@ -8,14 +8,17 @@ from msgspec import Struct
 
 from garant.client import quote_path
 from garant.client.reading import takes_json
-from garant.client.status.targets import ResultResponse
+from garant.client.status.targets import LocationResponse, ResultResponse
+from garant.time import MINUTE, parse_instant
 from services.console.screens.targets.reasons import explain_reason
 from services.console.staff.screen import Screen
 from shared.locales.locale import Locale
+from shared.locations.monitors import NEVER_CALLED, NO_OUTAGE_REPORTED
 
 SCREEN = Screen("targets", position=6, shortcut="s")
 
 STATES = ("down", "unmeasured", "up", "silent")
+_PRESENT_MS = 10 * MINUTE
 
 
 class Finding(Struct, frozen=True):
@@ -57,12 +60,21 @@ def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"
+    if reason in (NEVER_CALLED, NO_OUTAGE_REPORTED):  # a monitor has no vote, but nothing is wrong
+        tone = "grey"
     if outcome == "up":
-        text = locale.text("round_trip", ms="?" if rtt is None else f"{rtt:g}" if rtt >= 1 else "< 1")
+        text = locale.text("state_up")  # a monitor's vote has no round trip
+        if rtt is not None:
+            text = locale.text("round_trip", ms=f"{rtt:g}" if rtt >= 1 else "< 1")
         text += f", {label}" if label else ""
     if advice and outcome != "down":
         advice += " " + locale.text(f"counts_{outcome}")
     return Finding(result.location, text, tone, result.at, outcome == "up", reason, label, advice)
+
+
+def list_present(locations: Iterable[LocationResponse], now: int) -> list[str]:
+    """The names of those locations on Kafka that have reported lately."""
+    return [one.location for one in locations if parse_instant(one.reported_at) > now - _PRESENT_MS]
 
 
 def address_of(target: str) -> str:

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from garant.client import RequestRefused, quote_path
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
+from garant.client.status.locations import GET_LOCATION, LIST_LOCATIONS
 from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
 from garant.errors import OperatorError
 from garant.events import State
@@ -20,6 +21,7 @@ from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result
 from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.task import call_if_offered
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
@@ -42,8 +44,17 @@ def show(request: StaffRequest, target: str) -> Response:
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
     dependents = read_dependents(request, [target]).get(target)
     results = {(one.check, one.location): describe_result(request.locale, one) for one in details.results}
+    added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
+    monitors = [one for one in details.locations if one in added and added[one].monitor]
+    if request.request.headers.get("hx-target") == "now-found":  # asked every 2 s, for the results alone
+        monitors = []
+    suggested = (
+        one for monitor in monitors for one in request.status.call(GET_LOCATION, monitor).suggestions
+    )
     return request.render(
         "target.html",
+        added=added,
+        suggestions=[one for one in suggested if one.target == target],
         target=details,
         address=address_of(target),
         results=results,
@@ -67,7 +78,8 @@ def remove(request: StaffRequest, target: str) -> Response:
 
 @SCREEN.get("/{target}/correct")
 def begin_correction(request: StaffRequest, target: str, start: str = "", end: str = "") -> Response:
-    """A form for the time from `start` until `end`, such as that of an outage."""
+    """A form for the time from `start` until `end`, such as that of an outage. The query's `state` and
+    `reason` fill in those fields."""
     return _render_correction(request, target, start, end)
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from garant.client.status.locations import LIST_LOCATIONS
 from garant.client.status.targets import (
     ADD_TARGET,
     BEGIN_TRIAL,
@@ -16,7 +17,7 @@ from garant.client.status.targets import (
     LIST_TARGETS,
     TargetDetailsResponse,
 )
-from garant.time import DAY, MINUTE, SECOND, parse_instant
+from garant.time import DAY, SECOND
 from services.console.access.people import Role
 from services.console.pages.forms import Form
 from services.console.screens.targets.check_fields import (
@@ -29,9 +30,10 @@ from services.console.screens.targets.check_fields import (
     parse_page,
     read_checks,
 )
-from services.console.screens.targets.screen import SCREEN, address_of
+from services.console.screens.targets.screen import SCREEN, address_of, list_present
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.task import call_if_offered
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check
@@ -39,7 +41,7 @@ from shared.user_input.errors import UnreadableValue
 
 _INTERVALS = (10, 30, 60, 300)
 _USUAL_SETTINGS = {"confirm_down": "2", "confirm_up": "2", "query": ""}
-_LOCATION, _PRESENT_MS = "from-", 10 * MINUTE
+_LOCATION = "from-"
 
 
 @SCREEN.get("/new")
@@ -67,12 +69,18 @@ def change(request: StaffRequest, target: str) -> Response:
 
 
 def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Response:
-    body, form = _read_settings(request, before), request.form
+    monitors = {one.location for one in call_if_offered(request.status, LIST_LOCATIONS) or () if one.monitor}
+    body, form = _read_settings(request, before, monitors), request.form
+    is_trial = form.values.get("then") == "try"
+    if is_trial and not form.errors:
+        body["locations"] = [one for one in body["locations"] if one not in monitors]  # they run no checks
+        if not body["locations"]:
+            form.refuse("locations", "nothing_to_try")
     if before is None and not form.errors:
         _check_is_new(request, body["name"])
     if form.errors:
         return _render_form(request, before, None)
-    if form.values.get("then") == "try":
+    if is_trial:
         with form.sending():
             tried = {name: body[name] for name in ("name", "host", "checks", "locations", "query")}
             answer = request.status.call(BEGIN_TRIAL, body=tried)
@@ -98,13 +106,17 @@ def _check_is_new(request: RequestContext, name: str) -> None:
             request.form.refuse("name", "done_already", **who)
 
 
-def _read_settings(request: RequestContext, before: TargetDetailsResponse | None) -> dict[str, Any]:
-    """What was typed. A field that was not sent stays as it was `before`."""
+def _read_settings(
+    request: RequestContext, before: TargetDetailsResponse | None, monitors: set[str]
+) -> dict[str, Any]:
+    """What was typed. A field that was not sent stays as it was `before`. A target whose locations are all
+    `monitors` has no checks unless it has a host."""
     form = request.form
-    name, host = form.line("name", 200), _read_host(form)
+    locations = [one.removeprefix(_LOCATION) for one in form.values if one.startswith(_LOCATION)]
+    has_checks = not (locations and monitors.issuperset(locations)) or form.values.get("host", "").strip()
+    name, host = form.line("name", 200), _read_host(form) if has_checks else None
     form.values = values = {**_first_settings(before), **form.values}
     interval_s = _read_interval(form, before)
-    locations = [one.removeprefix(_LOCATION) for one in values if one.startswith(_LOCATION)]
     if not locations:
         form.refuse("locations", "form_choose")
     query = form.text("query", MAX_QUERY_LENGTH, required=False)
@@ -112,7 +124,7 @@ def _read_settings(request: RequestContext, before: TargetDetailsResponse | None
         "target": None if before else _read_id(form),
         "name": name,
         "host": host,
-        "checks": read_checks(form, before, interval_s),
+        "checks": read_checks(form, before, interval_s) if has_checks else [],
         "locations": locations,
         "interval_s": interval_s,
         "page_group": values.get("group") or None,
@@ -178,12 +190,9 @@ def _render_form(
     request: RequestContext, target: TargetDetailsResponse | None, trial: Trial | None
 ) -> Response:
     probing, locale = request.status.call(GET_PROBING), request.locale
-    present = [
-        one.location
-        for one in probing.locations
-        if parse_instant(one.reported_at) > request.now - _PRESENT_MS
-    ]
-    locations = list(dict.fromkeys([*(target.locations if target else ()), *present]))
+    present = list_present(probing.locations, request.now)
+    added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
+    locations = list(dict.fromkeys([*(target.locations if target else ()), *present, *added]))
     heading = locale.text("status_page")
     groups = [(one.group, one.name[locale.language] or heading) for one in probing.groups]
     values = request.form.values
@@ -197,6 +206,7 @@ def _render_form(
         target=target,
         address=f"{address_of(target.target)}/change" if target else "/targets/new",
         start=start,
+        added=added,
         ticked={one: f"{_LOCATION}{one}" in values if was_sent else one in chosen for one in locations},
         port_fields=PORT_FIELDS,
         checkboxes=CHECKBOXES,

@@ -1,0 +1,9 @@
+"""Locations: the agents and other monitors that report on targets, and the forms that add and change them.
+
+The modules are imported in the order in which their addresses count: `location` has `/locations/{location}`.
+"""
+
+from services.console.screens.locations import location_list, new_location, location  # isort: skip
+from services.console.screens.locations.screen import SCREEN
+
+__all__ = ["SCREEN", "location", "location_list", "new_location"]

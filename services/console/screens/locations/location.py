@@ -1,0 +1,112 @@
+"""One location: what it has reported, and the forms that change it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from fastapi.responses import Response
+
+from garant.client.status.locations import (
+    CHANGE_LOCATION,
+    GET_LOCATION,
+    GET_RECEIVER,
+    REMOVE_LOCATION,
+    REPLACE_LOCATION_TOKEN,
+)
+from garant.client.status.targets import ADD_TARGET
+from services.console.access.people import Role
+from services.console.screens.customers.target_picker import TargetPicker
+from services.console.screens.locations.screen import SCREEN, address_of, is_local, read_settings, show_token
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.locations.setup import describe_setup
+from shared.targets.names import TargetNames
+
+
+@SCREEN.get("/{location}")
+def show(request: StaffRequest, location: str) -> Response:
+    """Everything about a location but its token."""
+    details, url = request.status.call(GET_LOCATION, location), request.status.call(GET_RECEIVER).url
+    reported = {one.target for one in details.names}
+    return request.render(
+        "location.html",
+        location=details,
+        address=address_of(location),
+        url=url,
+        is_local=is_local(url),
+        target_names=TargetPicker(request, sources=("console",)).probed,
+        unreported=[one for one in details.targets if details.monitor and one not in reported],
+        setup=describe_setup(details.monitor, url or "", "•" * 12),
+    )
+
+
+@SCREEN.get("/{location}/change")
+def edit(request: StaffRequest, location: str) -> Response:
+    """The form for the location's targets, and for how far a monitor is believed."""
+    details = request.status.call(GET_LOCATION, location)
+    picker = TargetPicker(request, details.targets, sources=("console",))
+    return request.render("change.html", location=details, address=address_of(location), picker=picker)
+
+
+@SCREEN.post("/{location}/change", Role.ADMIN)
+def change(request: StaffRequest, location: str) -> Response:
+    """Saves the form of `edit`."""
+    details = request.status.call(GET_LOCATION, location)
+    picker = TargetPicker(request, details.targets, sources=("console",))
+    settings = read_settings(request, picker, is_monitor=details.monitor is not None)
+    return _save(request, location, settings) or edit(request, location)
+
+
+@SCREEN.post("/{location}/names", Role.ADMIN)
+def assign_name(request: StaffRequest, location: str) -> Response:
+    """Gives one of a monitor's names the target that was typed, a new one without checks, or none."""
+    form, known = request.form, TargetNames(TargetPicker(request, sources=("console",)).probed)
+    name, then, target = form.values.get("name", ""), form.values.get("then"), None
+    if then == "add":
+        # A second click finds the target that the first one has added.
+        with form.sending():
+            body = {"name": form.line("name", 200), "locations": [location]}
+            target = known.find(name) or request.status.call(ADD_TARGET, body=body).target
+    elif then != "undo" and not (target := known.find(form.line("target", required=False))):
+        form.refuse("target", "choose_target")
+    return _save(request, location, {"names": {name: target}}) or show(request, location)
+
+
+@SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
+def settle(request: StaffRequest, location: str) -> Response:
+    """Ends the outage of the name in `clear`, or drops the suggested correction in `dismiss`."""
+    body = {field: [value] for field in ("clear", "dismiss") if (value := request.form.values.get(field))}
+    return _save(request, location, body) or show(request, location)
+
+
+def _save(request: RequestContext, location: str, body: dict[str, Any]) -> Response | None:
+    """Changes the location and leads to its page; None where the form has errors."""
+    if not request.form.errors:
+        with request.form.sending():
+            request.status.call(CHANGE_LOCATION, location, body=body)
+            return request.redirect(address_of(location), request.locale.text("location_saved"))
+    return None
+
+
+@SCREEN.get("/{location}/token")
+@SCREEN.get("/{location}/remove")
+def ask_first(request: StaffRequest, location: str) -> Response:
+    """Says what follows from replacing the token, or from removing the location."""
+    details, action = request.status.call(GET_LOCATION, location), request.request.url.path.rpartition("/")[2]
+    return request.render("question.html", location=details, address=address_of(location), action=action)
+
+
+@SCREEN.post("/{location}/token", Role.ADMIN)
+def replace_token(request: StaffRequest, location: str) -> Response:
+    """Shows a new token; the old one stops working."""
+    with request.form.sending():
+        return show_token(request, request.status.call(REPLACE_LOCATION_TOKEN, location))
+    return ask_first(request, location)
+
+
+@SCREEN.post("/{location}/remove", Role.ADMIN)
+def remove(request: StaffRequest, location: str) -> Response:
+    """Removes the location, also from its targets."""
+    with request.form.sending():
+        request.status.call(REMOVE_LOCATION, location)
+        return request.redirect("/locations", request.locale.text("location_removed", location=location))
+    return ask_first(request, location)

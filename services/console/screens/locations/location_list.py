@@ -1,0 +1,34 @@
+"""The list of locations: those that staff have added, and those that report through Kafka."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from fastapi.responses import Response
+
+from garant.client.status.locations import GET_RECEIVER, LIST_LOCATIONS
+from garant.client.status.targets import GET_PROBING, LIST_TARGETS
+from services.console.lookups.batch import IF_OFFERED, Batch
+from services.console.screens.locations.screen import SCREEN
+from services.console.screens.targets.screen import list_present
+from services.console.staff.request import StaffRequest
+
+
+@SCREEN.get()
+def show(request: StaffRequest) -> Response:
+    """Every location, and what is wrong with it."""
+    with Batch(request, request.status) as status:
+        added, receiver = (
+            status.call(LIST_LOCATIONS, unless=IF_OFFERED),
+            status.call(GET_RECEIVER, unless=IF_OFFERED),
+        )
+        probing, targets = status.call(GET_PROBING), status.read_all(LIST_TARGETS)
+    on_kafka = found.locations if (found := probing()) else []
+    return request.render(
+        "list.html",
+        added=added() or [],
+        receiver=receiver(),
+        on_kafka=on_kafka,
+        present=list_present(on_kafka, request.now),
+        counts=Counter(location for one in targets() or () if one.source for location in one.locations),
+    )

@@ -1,0 +1,57 @@
+"""The screen that the modules beside this one add their pages to, and what they share."""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import urlsplit
+
+from fastapi.responses import Response
+
+from garant.client import quote_path
+from garant.client.status.locations import LocationToken
+from services.console.screens.customers.target_picker import TargetPicker
+from services.console.staff.request import RequestContext
+from services.console.staff.screen import Screen
+from shared.locations.protocol import MONITOR_PATH
+from shared.security.ip_addresses import is_loopback_host
+
+SCREEN = Screen("locations", position=6, shortcut="", parent="targets")
+
+
+def address_of(location: str) -> str:
+    """Where the console shows a location."""
+    return f"/locations/{quote_path(location)}"
+
+
+def is_local(url: str | None) -> bool:
+    """Whether other machines cannot reach the receiver at this URL."""
+    return url is not None and is_loopback_host(urlsplit(url).hostname or "")
+
+
+def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: bool) -> dict[str, Any]:
+    """The fields that adding and changing a location have in common, as the status service takes them."""
+    form = request.form
+    if "all" in form.values and picker.is_away:  # an empty list would take all targets from the location
+        form.refuse("targets", "targets_away")
+    every = [
+        one.target for one in picker.offered if is_monitor or one.checks
+    ]  # an agent needs a check to run
+    settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read()}
+    if is_monitor:
+        minutes = form.number("silent_after_minutes", 1, 10_080) if "sign_of_life" in form.values else None
+        settings |= {"trusted": "trusted" in form.values, "silent_after_minutes": minutes}
+    return settings
+
+
+def show_token(request: RequestContext, answer: LocationToken) -> Response:
+    """The one page that has a token. Reloading it leads to the location, where the token can be replaced."""
+    address, url = address_of(answer.location.location), answer.receiver_url
+    page = request.render(
+        "token.html",
+        answer=answer,
+        address=address,
+        is_local=is_local(url),
+        monitor_address=f"{url}{MONITOR_PATH}/{answer.token}",
+    )
+    page.headers["HX-Push-Url"] = address
+    return page
