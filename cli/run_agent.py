@@ -4,7 +4,6 @@ command alone, as `python -m cli.run_agent`."""
 from __future__ import annotations
 
 import asyncio
-import os
 from importlib.metadata import version
 from pathlib import Path
 
@@ -33,9 +32,10 @@ def agent(url: str, config: Path | None, allow: tuple[str, ...], port: int | Non
     URL is the receiver's. Set GARANT_AGENT_TOKEN to the token that the console gave for the location.
     """
     from services.probe.remote.client import ReceiverClient
+    from services.probe.remote.settings import AgentSettings
     from services.probe.remote_app import serve_remote
 
-    receiver = ReceiverClient(url, os.environ.get("GARANT_AGENT_TOKEN", "").strip())
+    receiver = ReceiverClient(url, AgentSettings().token.get_secret_value().strip())
     logs.identify("garant-agent", receiver.location, version("garant"))
     asyncio.run(serve_remote(receiver, config, allow, port or 0))
 
