@@ -106,7 +106,16 @@ LAYERS = {
         "settings",  # it builds the rules, limits and choices of the subjects below
         *("imports", "restore", "stripe_sync", "statements"),
     ),
-    "services/probe": ("metrics", "checks", "configuration", "prometheus", "results", "remote", "receiver"),
+    "services/probe": (
+        "metrics",
+        "schedule",
+        "checks",
+        "configuration",
+        "prometheus",
+        "results",
+        "remote",
+        "receiver",
+    ),
     "services/support": (
         *("tables", "migrations", "metrics", "mail_servers", "settings", "email", "installation"),
         *("contacts", "subscriptions", "tickets", "notifications", "help_desks", "inbox"),
