@@ -23,6 +23,7 @@ from services.sla.audit.explain.probe_evidence import ConfirmedChange
 from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.locales.durations import format_duration
+from shared.locations.monitors import MONITOR_CHECK, REPORTED_BY
 from shared.terms.credit_periods import is_quarter
 from shared.terms.rules import excluded_is_up
 
@@ -183,7 +184,11 @@ def _reason(period: TargetPeriod, zone: str) -> str:
     """Says which checks failed from which locations."""
     locations: dict[str, list[str]] = {}
     for vote in period.because:
-        locations.setdefault(f"{vote.check} {vote.error or 'failed'}", []).append(vote.location)
+        error = vote.error or "failed"
+        is_of_monitor = vote.check == MONITOR_CHECK or error.startswith(
+            REPORTED_BY
+        )  # it runs no check of ours
+        locations.setdefault(error if is_of_monitor else f"{vote.check} {error}", []).append(vote.location)
     failures = "; ".join(
         f"{what} from {', '.join(dict.fromkeys(where))}" for what, where in locations.items()
     )

@@ -36,6 +36,8 @@ from garant.money import format_amount, parse_amount
 _REVIEWS = {
     "unmeasured": "the credit would be smaller had the unmeasured time been up. `garant explain CREDIT` "
     "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
+    "unconfirmed": "the credit would be smaller without outages that only another monitor has reported. "
+    "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
     "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",

@@ -60,12 +60,14 @@ def build_api(
     partitions: int = 1,
     on_switch: Callable[[], object] = lambda: None,
     copy_profile: Callable[[], None] = lambda: None,
+    why_unchecked: Callable[[], str] = str,
 ) -> FastAPI:
     """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
-    leads to the system that issues the invoices. `partitions` is how many subscription.events has."""
+    leads to the system that issues the invoices. `partitions` is how many subscription.events has.
+    `why_unchecked` returns why credits wait for an answer of the status service, if any do."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
-    find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock)
+    find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)
     add_conditions(api, ConditionWatch("billing", metrics.REGISTRY, ready, find, clock))
     guard_bodies(api, TOKEN, token)
     needs_token = guarded(TOKEN, token)

@@ -24,6 +24,7 @@ from services.billing.backlog import Backlog, read_backlog
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
+from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -114,6 +115,8 @@ async def _run(
     )
     status_token = partial(caller_token, STATUS_TOKEN, settings.status_token, home)
     sources = Sources(settings.status_url, status_token, support)
+    status = SupportClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
+    outages = OutageCheck(engine, status, clock)
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS
     terms = TermsFollower(
@@ -127,7 +130,9 @@ async def _run(
     rules = _CurrentRules(engine, current)
     await asyncio.to_thread(rules.refresh)
 
-    subscriber = subscribe(connection, engine, clock, heartbeat.busy, lambda: current().limits, topics)
+    subscriber = subscribe(
+        connection, engine, clock, heartbeat.busy, lambda: current().limits, topics, outages
+    )
 
     @lru_cache(maxsize=1)  # routes keep their rules, so they are built again for another zone or issuer
     def api_in(zone: str, _credits_only: bool) -> FastAPI:
@@ -143,6 +148,7 @@ async def _run(
             partitions=kafka.partitions(EVENT_OUTBOX.topic),
             on_switch=rules.refresh,
             copy_profile=partial(BRANDS.copy, engine, support),
+            why_unchecked=lambda: outages.problem,
         )
         api.include_router(
             limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)
@@ -159,13 +165,22 @@ async def _run(
         terms.catch_up()
         restore_at_start(kafka, engine, current(), clock)
 
+    async def start() -> None:
+        await outages.ask()  # a restored database may not know of a monitor yet
+        await gate.open_after(catch_up)
+
+    async def lift_holds() -> None:
+        beat = partial(heartbeat.beat, "unconfirmed credits")
+        await gate.wait(beat)
+        await outages.run(beat)
+
     api_in(terms.zone, rules.credits_only)  # ahead of the first request
-    status = SupportClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
     ibans = IbanWatch(engine, rules, support, status, clock)
     poller = WorkPoller(engine)
     tasks = {
         "poller": poller.run(),
-        "consumer": connection.run(partial(gate.open_after, catch_up)),
+        "consumer": connection.run(start),
+        "unconfirmed credits": lift_holds(),
         "terms": terms.run(),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "invoices": _issue_invoices(rules, gate, engine, clock, partial(heartbeat.beat, "invoices")),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from sqlalchemy import Engine
 
 from garant.client.conditions import ConditionCase
@@ -16,13 +18,19 @@ from shared.database import Clock, read_transaction
 
 
 def find_conditions(
-    engine: Engine, rules: InvoicingRules, connector: Connector | None, clock: Clock
+    engine: Engine,
+    rules: InvoicingRules,
+    connector: Connector | None,
+    clock: Clock,
+    why_unchecked: Callable[[], str] = str,
 ) -> list[Finding]:
     """The cases that need a person now.
 
     `connector` leads to the system that issues the invoices, if one is connected.
     """
     found: list[Finding] = []
+    if problem := why_unchecked():
+        found.append(("credits_unchecked", ConditionCase(detail=problem)))
     with read_transaction(engine) as connection:
         if is_restore_unconfirmed(connection):
             found.append(("invoicing_paused", ConditionCase()))

@@ -26,6 +26,7 @@ from garant.events.codec import Undecodable, decode_credit
 from garant.events.origin import Origin
 from services.billing import metrics
 from services.billing.credits.holds.store import store_closed_months
+from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.subscriptions.closed_months import decode_closed_month
@@ -62,10 +63,12 @@ def subscribe(
     busy: Callable[[bool], None],
     limits: CreditLimits | Callable[[], CreditLimits],
     topics: tuple[Topic, ...] = TOPICS,
+    outages: OutageCheck | None = None,
 ) -> Any:
     """Makes the broker of `connection` consume `topics` once it is started, and returns its subscriber. See
-    `consume_topics` for `busy`. `limits` may be a function that gives the present ones."""
-    consumer = _Consumer(connection, engine, clock, limits if callable(limits) else lambda: limits)
+    `consume_topics` for `busy`. `limits` may be a function that gives the present ones. `outages` checks
+    credits before they are booked."""
+    consumer = _Consumer(connection, engine, clock, limits if callable(limits) else lambda: limits, outages)
     return consume_topics(connection, topics, engine, positions, consumer.handle_batch, busy, _MAX_RECORDS)
 
 
@@ -73,10 +76,15 @@ class _Consumer:
     """Handles the records of each topic."""
 
     def __init__(
-        self, connection: KafkaConnection, engine: Engine, clock: Clock, limits: Callable[[], CreditLimits]
+        self,
+        connection: KafkaConnection,
+        engine: Engine,
+        clock: Clock,
+        limits: Callable[[], CreditLimits],
+        outages: OutageCheck | None,
     ) -> None:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
-        self._clock, self._limits = clock, limits
+        self._clock, self._limits, self._outages = clock, limits, outages
 
     async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
         """Stores what the records say, then how far the topics were read."""
@@ -113,6 +121,8 @@ class _Consumer:
             return
         offsets = {partition_name(CREDITS.name, record.partition): record.offset for record in records}
         received = [one for _, one in readable]
+        if self._outages is not None:
+            await self._outages.mark([one.credit for one in received])
         results = await asyncio.to_thread(
             book_credits, self._engine, received, self._clock, self._limits(), offsets
         )

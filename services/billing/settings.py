@@ -43,7 +43,8 @@ class BillingSettings(ServiceSettings):
     """The support service, which emails the invoices."""
     support_token: SecretStr = SecretStr("")
     status_url: str = "http://127.0.0.1:28088"
-    """The status service's API for staff, which has the figures of statements."""
+    """The status service's API for staff, which has the figures of statements, and knows which credits rest
+    on a monitor."""
     status_token: SecretStr = SecretStr("")
     issue_every_s: float = Field(default=30.0, gt=0)
     issue_invoices: bool = True

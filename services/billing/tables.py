@@ -480,6 +480,15 @@ credit_reviews = Table(
 """The credit revisions that a person must review, and why. Only a credit's last revision counts. A row is
 deleted when its reason no longer applies."""
 
+unconfirmed_credits = Table(
+    "unconfirmed_credits",
+    metadata,
+    Column("credit", String(500), primary_key=True),
+    Column("revision", BigInteger, primary_key=True),
+)
+"""The revisions that may rest on an outage which only a monitor has reported. A row is written before its
+revision is booked, and deleted once the status service has cleared that revision."""
+
 releases = Table(
     "releases",
     metadata,

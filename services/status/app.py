@@ -67,6 +67,8 @@ from services.status.targets.routes import target_routes
 from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms.api import terms_routes
+from services.status.unconfirmed.api import unconfirmed_routes
+from services.status.unconfirmed.watch import MonitorWatch
 from shared.database import (
     Clock,
     DatabaseUnusable,
@@ -166,6 +168,7 @@ async def _run(
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
     locations = LocationViews(projection, HeardLocations(kafka, "garant-status-locations"))
+    monitors = MonitorWatch(engine, projection, results, clock)
     replica = JournalReplica()
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
@@ -188,6 +191,7 @@ async def _run(
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock, signer, name_target),
+        unconfirmed_routes(projection, consumer, replica, monitors),
         late_fact_routes(replica),
         consequence_routes(replica, clock),
         report_routes(report, clock),
@@ -220,6 +224,7 @@ async def _run(
         "GARANT_STATUS_SUPPORT",
     )
     rounds = ConditionRounds(settings, engine, support, projection, results, locations, problems, clock)
+    rounds.finders.append(monitors.find_conditions)
     add_conditions(api, rounds.watch)
     forms = build_forms(engine, lambda: writer.site, clock)
     feed = PageFeed(folder, lambda: writer.has_page)

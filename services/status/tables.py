@@ -230,6 +230,17 @@ conditions = Table(
 )
 """The conditions that hold, and how far staff were told of them. `cases` is a `TrackedCondition` as JSON."""
 
+lone_votes = Table(
+    "lone_votes",
+    metadata,
+    Column("target", String(200), primary_key=True),
+    Column("down_at", BigInteger, primary_key=True),
+    Column("since", BigInteger, nullable=False),
+    Column("monitors", JSON, nullable=False),
+)
+"""The outages in which only the locations `monitors` voted down from `since` on. `down_at` is the instant of
+the target's change to down."""
+
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)

@@ -3,12 +3,13 @@ votes, and which of its reports came too late for a vote. Times are in ms."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Literal, NamedTuple
 
 from garant.events import (
     MAX_CHANGES,
+    Evidence,
     LocationConfigured,
     LocationHeard,
     MonitorReported,
@@ -112,6 +113,12 @@ def vote(
     if has_outage:
         return "down", REPORTED_BY + product
     return ("unknown", NO_OUTAGE_REPORTED) if has_agents and location.silent_after_s is None else ("up", None)
+
+
+def find_lone_monitors(because: Sequence[Evidence]) -> tuple[str, ...]:
+    """The locations of the votes behind a change to down, if all of them are monitors; else nothing."""
+    is_reported = all((one.error or "").startswith(REPORTED_BY) for one in because)
+    return tuple(sorted({one.location for one in because})) if is_reported else ()
 
 
 class MissedSpan(NamedTuple):

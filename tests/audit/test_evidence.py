@@ -410,3 +410,15 @@ def test_totals_survive_an_editor_and_are_refused_once_it_has_changed_an_event(t
     refused = CliRunner().invoke(app, ["replay", str(file), "--credits"])
     assert (refused.exit_code, refused.stdout) == (2, "")
     assert "event 1: " in refused.stderr
+
+
+@pytest.mark.parametrize("has_agent", [False, True])
+def test_the_file_names_a_monitor_that_alone_saw_an_outage_but_no_check(has_agent):
+    votes = [events.Evidence(check, "kuma", "reported by Uptime Kuma") for check in ("icmp", "tcp:443")]
+    votes += [events.Evidence("icmp", "zurich", "timeout")] * has_agent
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(starts_on="2026-11-01"))
+    story.at(OUTAGE[0]).record(replace(state(OUTAGE[0], "down"), because=tuple(votes)))
+    (change,) = events_in(file_of(story), "TargetStateChanged")
+    named = [{"check": "monitor", "location": "kuma", "error": "reported by Uptime Kuma"}]
+    assert change["because"] == ([] if has_agent else named)

@@ -66,6 +66,23 @@ class ReceiverStatus(Answer):
     url: str | None = Field(description="Where locations reach the receiver; null: it is switched off")
 
 
+class UnconfirmedOutage(Answer):
+    """Downtime that only untrusted monitors have reported, and that no correction covers."""
+
+    target: str
+    starts_at: TimeText
+    ends_at: TimeText
+    is_lasting: bool = Field(description="The outage goes on; `ends_at` is how far it counts by now")
+    monitors: list[str] = Field(description="The locations that reported it")
+
+
+class CreditCheck(Answer):
+    has_monitors: bool = Field(description="Whether any credit could rest on an untrusted monitor")
+    unconfirmed: list[bool] | None = Field(description="For each credit whether it does; null: ask again")
+
+
+LIST_UNCONFIRMED_OUTAGES = Endpoint("GET", "/unconfirmed-outages", list[UnconfirmedOutage])
+CHECK_CREDITS = Endpoint("POST", "/unconfirmed-outages/check", CreditCheck)
 GET_RECEIVER = Endpoint("GET", "/receiver", ReceiverStatus)
 LIST_LOCATIONS = Endpoint("GET", "/locations", list[RemoteLocation])
 GET_LOCATION = Endpoint("GET", "/locations/{location}", RemoteLocationDetails)

@@ -26,10 +26,11 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - settlement: what was paid out or waived by hand.
 - write-off: what was declined, or forfeited when the subscription ended or, above zero, is no longer.
 """
-ReviewReason = Literal["unmeasured", "unpromised", "restated"]
+ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated"]
 """Why a credit is held whatever its amount:
 
 - unmeasured: it would be smaller if the unmeasured time of its period had been up.
+- unconfirmed: it would be smaller without the outages that only a monitor has reported.
 - unpromised: it rests on the built-in terms, which the vendor never promised.
 - restated: the present rules lead to other revisions, and their total waits in quarantine.
 """

@@ -109,13 +109,14 @@ _later_revision = select(_other.sequence).where(
     _other.credit == _entry.credit,
     _other.revision > _entry.revision,
 )
-_under_review = (
+UNDER_REVIEW = (
     select(_entry.subscription, _entry.credit, credit_reviews.c.entry, credit_reviews.c.reason)
     .join_from(credit_reviews, ledger_entries)
     .where(_entry.sequence.in_(select(credit_reviews.c.entry).correlate(None)))
     .where(NEEDS_REVIEW, ~_later_revision.exists())
 )
-_hold = union_all(_beyond_limit, _under_review).subquery().c
+"""The last revisions that need a review, including those that nobody has claimed."""
+_hold = union_all(_beyond_limit, UNDER_REVIEW).subquery().c
 _holds = (
     select(
         *(_hold.subscription, _hold.credit),

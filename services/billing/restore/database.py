@@ -19,6 +19,7 @@ from garant.events import BillingEvent, CreditSettled, SubscriptionEvent, Subscr
 from garant.events.codec import Undecodable, decode_credit
 from garant.events.origin import Origin
 from garant.time import Instant
+from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.restored_events import book_restored_events
@@ -225,7 +226,10 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
         origin, value = str(Origin(CREDITS.name, record.partition, record.offset)), record.value or b""
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
-            book_credit(engine, decode_credit(value), value, origin, granted_at, limits)
+            credit = decode_credit(value)
+            with write_transaction(engine) as connection:
+                mark_unchecked(connection, [credit])
+            book_credit(engine, credit, value, origin, granted_at, limits)
     for subscription, credit in credits:
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 import structlog
 from sqlalchemy import Engine
@@ -52,6 +52,8 @@ class ConditionRounds:
         self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
         self._projection, self._results, self._locations, self._ready = projection, results, locations, ready
         self._heartbeat_problem = ""
+        self.finders: list[Callable[[], Awaitable[list[Finding]]]] = []
+        """Other parts of the service find their conditions with these."""
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
@@ -104,6 +106,8 @@ class ConditionRounds:
         found = [*find_in_events(self._projection.state, self._results, self._clock())]
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         found += find_in_locations(self._projection.state, self._locations, self._results, self._clock())
+        for find in self.finders:
+            found += await find()
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):

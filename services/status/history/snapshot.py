@@ -16,6 +16,7 @@ from garant.events.codec import encode_state, state_decoder
 from garant.events.terms_forms import LATEST_FORM
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig
+from shared.locations.monitors import find_lone_monitors
 from shared.topics import TERMS_EVENTS
 
 log = structlog.get_logger()
@@ -51,8 +52,11 @@ def _check_terms(state: ProjectionState) -> ProjectionState:
 
 
 def _check_imports(state: ProjectionState) -> ProjectionState:
-    """Raises ValueError where an earlier release has stored imports like corrections, which hide counts."""
+    """Raises ValueError where an earlier release has stored imports like corrections, which hide counts,
+    or has not noted that only a monitor saw an outage."""
     for target in state.targets.values():
+        if target.last_failure and find_lone_monitors(target.last_failure.because) and not target.monitors:
+            raise ValueError("an earlier release has not marked the outages that monitors reported")
         if target.imported and not any(one.imported for one in target.timeline.corrections):
             raise ValueError("an earlier release has not marked imported history")
     return state

@@ -31,6 +31,7 @@ from services.sla.projections.measures.timeline import (
     record_state,
 )
 from services.status.site.model import FailureCause
+from shared.locations.monitors import find_lone_monitors
 
 Causes = tuple[FailureCause, ...]
 EventOfOneTarget = (
@@ -68,7 +69,8 @@ class TargetHistory(Struct):
     and why: for staff. `announced_at` has for each maintenance when its present times became known: not
     when they were announced once more. `partition` is that of its last event. `imported` is history from a
     former monitor, which is in the timeline like corrections, but not shown as such. `last_failure` is the
-    latest change to down, with the checks that failed."""
+    latest change to down, with the checks that failed. `monitors` has, by its instant, each change to down
+    that only monitors voted for, with their locations."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -79,6 +81,7 @@ class TargetHistory(Struct):
     partition: int | None = None
     imported: list[DowntimeCorrected] = []
     last_failure: TargetStateChanged | None = None
+    monitors: dict[int, tuple[str, ...]] = {}
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
@@ -123,14 +126,18 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
     causes = causes_of(event.because) if event.state == "down" else ()
     history.confirmed_at[index : index + replaced] = [int(event.confirmed_at)]
     history.causes[index : index + replaced] = [causes]
+    history.monitors.pop(event.at, None)
+    if event.state == "down" and (monitors := find_lone_monitors(event.because)):
+        history.monitors[int(event.at)] = monitors
     if event.state == "down" and (history.last_failure is None or history.last_failure.at <= event.at):
         history.last_failure = event
     return record_state(history.timeline, event.at, event.state)
 
 
 def forget_before(history: TargetHistory, instant: int) -> None:
-    """Drops what says nothing about any time from `instant` on."""
-    line = history.timeline
+    """Drops what says nothing about any time from `instant` on. All since the first outage that only a
+    monitor saw is kept: forgetting that would release the credits that rest on it."""
+    line, instant = history.timeline, min([instant, *history.monitors])
     first = bisect_right(line.changed_at, instant) - 1
     while first > 0 and line.states[first] == "unmeasured":
         first -= 1  # an unmeasured time may count as down where the target was down before and after it

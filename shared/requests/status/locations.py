@@ -36,3 +36,13 @@ class LocationChange(RequestBody):
     )
     clear: list[_Name] = Field(default=[], description="Names whose outage is over, although no call said so")
     dismiss: list[_Name] = Field(default=[], description="The ids of suggested corrections that are unwanted")
+
+
+class CreditTotal(RequestBody):
+    """A revision of a credit, and the entry of the journal that caused it."""
+
+    subscription: str
+    credit: str
+    total: int = Field(description="In hundredths")
+    partition: int
+    offset: int

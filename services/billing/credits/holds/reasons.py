@@ -15,18 +15,23 @@ from services.billing.credits.balances import ReviewReason
 from services.billing.credits.holds.unmeasured import rest_on_gaps
 from services.billing.credits.holds.unpromised import rest_on_built_in_terms
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import ledger_entries, releases
+from services.billing.tables import ledger_entries, releases, unconfirmed_credits
 
 
 def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
     """The reason for each revision, or None. A total that a person has released needs no second review, nor
     does a lower one."""
     terms = accepted_terms(connection)
-    built_in = rest_on_built_in_terms(connection, credits, terms)
-    found = zip(built_in, rest_on_gaps(connection, credits, terms), strict=True)
-    reasons: list[ReviewReason | None] = [
-        "unpromised" if is_built_in else "unmeasured" if has_gaps else None for is_built_in, has_gaps in found
-    ]
+    query = select(unconfirmed_credits).where(
+        unconfirmed_credits.c.credit.in_({one.credit for one in credits})
+    )
+    marked = set(map(tuple, connection.execute(query)))
+    found: dict[ReviewReason, list[bool]] = {
+        "unpromised": rest_on_built_in_terms(connection, credits, terms),
+        "unconfirmed": [(one.credit, one.revision) in marked for one in credits],
+        "unmeasured": rest_on_gaps(connection, credits, terms),
+    }
+    reasons = [next((why for why in found if found[why][n]), None) for n in range(len(credits))]
     released = _read_released_totals(connection, credits) if any(reasons) else {}
     return [
         reason if credit.total > released.get(credit.credit, 0) else None

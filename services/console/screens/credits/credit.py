@@ -19,6 +19,7 @@ from garant.client.billing.credits import (
 from garant.client.billing.portal import OwnEntry
 from garant.client.billing.transfers import RETRY_TRANSFERS
 from garant.client.reading import takes_json
+from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
 from services.console.access.people import Role
@@ -29,7 +30,7 @@ from services.console.screens.credits.explanation import add_explanation, read_l
 from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import local_date
+from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import period_dates
 
 _EVIDENCE_WAIT_S = 5.0
@@ -63,6 +64,22 @@ def show_gaps(request: StaffRequest, credit: str) -> Response:
     """The unmeasured time of the credit's period, and how to correct it."""
     record = request.billing.call(GET_CREDIT, credit)
     return request.render("gaps.html", record=record, **describe_gaps(request, record))
+
+
+@SCREEN.get("/{credit:path}/outages")
+def show_outages(request: StaffRequest, credit: str) -> Response:
+    """The outages in the credit's time that only a monitor has reported, and how to confirm them."""
+    record = request.billing.call(GET_CREDIT, credit)
+    outages = request.status.call(LIST_UNCONFIRMED_OUTAGES, subscription=record.subscription)
+    if dates := period_dates(record.period):
+        start, end = (day_start(day, request.zone) for day in dates)
+    else:
+        start = parse_instant(record.period)
+        end = parse_instant(read_last_revision(record).calculation.get("ends_at", record.period))
+    own = [
+        one for one in outages if parse_instant(one.starts_at) < end and parse_instant(one.ends_at) > start
+    ]
+    return request.render("outages.html", record=record, outages=own)
 
 
 @SCREEN.get("/{credit:path}")

@@ -26,6 +26,7 @@ from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
+from shared.locations.monitors import REPORTED_BY
 from shared.terms.credit_periods import is_quarter
 from shared.terms.wording.locale import terms_locale
 
@@ -183,6 +184,14 @@ def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit
     return decode_credit(msgspec.json.encode(record.event))
 
 
+def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
+    """The location and the product of each monitor that voted for the downtime."""
+    votes = ((vote.location, vote.error or "") for period in found.target_periods for vote in period.because)
+    return sorted(
+        {(at, error.removeprefix(REPORTED_BY)) for at, error in votes if error.startswith(REPORTED_BY)}
+    )
+
+
 @takes_json
 def add_explanation(
     request: PageContext,
@@ -213,6 +222,7 @@ def add_explanation(
         "elsewhere_ms": found and found.credit.calculation.get("in_longer_cuts_ms"),
         "granted_uptime": found and found.as_granted.get("uptime_percent"),
         "granted_down_ms": found and found.as_granted.get("down_ms"),
+        "reporters": _list_reporters(found) if found else [],
         "over_limit": OVER_LIMIT,
         "evidence": task.found.evidence if task.found else [],
         "timeline": task.found and draw_timeline(request, task.found),

@@ -9,7 +9,12 @@ from msgspec import Struct
 
 from garant.client import RequestRefused, quote_path
 from garant.client.status.budgets import LIST_BUDGET_CAUSES
-from garant.client.status.locations import GET_LOCATION, LIST_LOCATIONS
+from garant.client.status.locations import (
+    GET_LOCATION,
+    LIST_LOCATIONS,
+    LIST_UNCONFIRMED_OUTAGES,
+    UnconfirmedOutage,
+)
 from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
 from garant.errors import OperatorError
 from garant.events import State
@@ -25,6 +30,7 @@ from services.console.staff.task import call_if_offered
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
+from shared.web.refusals import ignore_refusal
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
 
@@ -42,6 +48,7 @@ def show(request: StaffRequest, target: str) -> Response:
     """Everything about a target."""
     details = request.status.call(GET_TARGET, target)
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
+    unconfirmed = request.start(lambda: _read_unconfirmed(request, target))
     dependents = read_dependents(request, [target]).get(target)
     results = {(one.check, one.location): describe_result(request.locale, one) for one in details.results}
     added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
@@ -61,10 +68,17 @@ def show(request: StaffRequest, target: str) -> Response:
         options={one.check: lines for one in details.checks if (lines := list_options(request.locale, one))},
         dependents=dependents,
         causes=causes(),
+        unconfirmed_outages=unconfirmed(),
         wording=BudgetWording(request.locale.language),
         on_page="&".join(f"component={quote_path(one)}" for one in details.components),
         months=[(datetime.fromisoformat(f"{one.month}-01").date(), one) for one in details.months],
     )
+
+
+def _read_unconfirmed(request: RequestContext, target: str) -> list[UnconfirmedOutage]:
+    with ignore_refusal(404, 503):  # the page must open beside an earlier release, and without the database
+        return request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target)
+    return []
 
 
 @SCREEN.post("/{target}/remove", Role.OPERATIONS)

@@ -320,12 +320,11 @@ def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) 
         url, details = f"/credits/{quote_path(credit.credit)}", [request.customers.name(credit.account)]
         if review := credit.review:
             details.append(request.locale.text(f"review_{review}"))
+        page = {"unmeasured": "gaps", "unconfirmed": "outages"}.get(review or "")
         yield Task(
             "credits",
-            request.locale.text(
-                "credit_held_gaps" if review == "unmeasured" else "credit_held", amount=amount
-            ),
-            f"{url}/gaps" if review == "unmeasured" else url,
+            request.locale.text(f"credit_held_{page}" if page else "credit_held", amount=amount),
+            f"{url}/{page}" if page else url,
             " · ".join(details),
             parse_instant(credit.held_at),
         )

@@ -28,6 +28,7 @@ from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER, add_correction
 from services.sla.runtime.journal import Journal
+from shared.locations.monitors import MONITOR_CHECK, find_lone_monitors
 
 Spans = list[tuple[int, int]]
 _Maintenance = events.MaintenanceAnnounced | events.MaintenanceCancelled
@@ -193,7 +194,10 @@ class _Targets:
         in_service = bool(clip(self._versions[0].times.get(target, []), at, at + 1))
         self._states[target].report(at, event.state, isinstance(line, StatedLine), in_service)
         if clip(self._visible[target], at, at + 1):
-            yield replace(event, target=self._names[target], because=())
+            # The file names monitors that alone saw an outage, but no checks: those tell of our servers.
+            votes = event.because if find_lone_monitors(event.because) else ()
+            because = tuple(dict.fromkeys(replace(vote, check=MONITOR_CHECK) for vote in votes))
+            yield replace(event, target=self._names[target], because=because)
         else:
             self._observe(line, target, at)
 

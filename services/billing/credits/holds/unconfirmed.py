@@ -1,0 +1,112 @@
+"""Marks the credit revisions that rest on outages which only a monitor has reported, as the status service
+decides.
+
+A revision is checked after it was read and before it is booked, so it is never approved too early. A mark is
+removed only on an answer that was asked for after the mark was read, so no stale answer lifts a hold.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+from sqlalchemy import Connection, Engine, delete, tuple_
+
+from garant.client.status.locations import CHECK_CREDITS
+from garant.events import Credit
+from garant.events.codec import decode_credit
+from services.billing.credits.holds.store import update_reviews
+from services.billing.credits.sums import UNDER_REVIEW
+from services.billing.tables import (
+    MAX_IN_QUERY,
+    counters,
+    credit_reviews,
+    ledger_entries,
+    unconfirmed_credits,
+)
+from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.database.outbox_restore import advance_counter, read_counter
+from shared.web.support_client import Refusal, SupportAway, SupportClient
+
+_HAS_MONITORS = "has untrusted monitors"
+"""The counter that is 1 once the status service has said so."""
+_TIMEOUT_S = 15.0
+_CHECK_EVERY_S = 10.0
+_NOT_READY = "status has not caught up with Kafka, or lacks its database; see its /ready"
+
+
+def mark_unchecked(connection: Connection, credits: Sequence[Credit]) -> None:
+    """Marks revisions that the status service was not asked about, if there ever was an untrusted monitor."""
+    if read_counter(connection, counters, _HAS_MONITORS):
+        rows = [{"credit": one.credit, "revision": one.revision} for one in credits if _may_rest(one)]
+        insert_missing(connection, unconfirmed_credits, rows)
+
+
+def _may_rest(credit: Credit) -> bool:
+    return credit.cause in ("uptime", "outage") and credit.total > 0
+
+
+class OutageCheck:
+    """Asks the service `status`. `problem` says why credits are held without its answer; "" if none are."""
+
+    def __init__(self, engine: Engine, status: SupportClient, clock: Clock) -> None:
+        self._engine, self._status, self._clock = engine, status, clock
+        self._has_monitors, self.problem = False, ""
+
+    async def mark(self, credits: Sequence[Credit]) -> None:
+        """Marks those of the revisions that are to be held when they are booked."""
+        if credits := list(filter(_may_rest, credits)):
+            cleared, _ = await self.ask(credits)
+            if doubtful := [one for one in credits if one not in cleared]:
+                await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
+
+    async def run(self, beat: Callable[[], None]) -> None:
+        """Lifts the holds that have lost their reason, until it is cancelled."""
+        while True:
+            held, problem = await asyncio.to_thread(self._read_held), ""
+            for start in range(0, len(held) or 1, MAX_IN_QUERY):  # it also asks to learn of the first monitor
+                beat()
+                cleared, problem = await self.ask(held[start : start + MAX_IN_QUERY])
+                if cleared:
+                    await asyncio.to_thread(self._lift, cleared)
+            self.problem = problem if held else ""
+            await asyncio.sleep(_CHECK_EVERY_S)
+
+    async def ask(self, credits: Sequence[Credit] = ()) -> tuple[list[Credit], str]:
+        """Returns the revisions that rest on no unconfirmed outage; or none, and why there is no answer.
+        Stores whether there are untrusted monitors."""
+        body = [
+            {"subscription": one.subscription, "credit": one.credit, "total": one.total}
+            | {"partition": one.journal.partition, "offset": one.journal.offset}
+            for one in credits
+        ]
+        try:
+            answer = await asyncio.wait_for(self._status.call(CHECK_CREDITS, body=body), _TIMEOUT_S)
+        except (SupportAway, TimeoutError, ValueError) as error:  # the last for an answer of something else
+            return [], str(error) or "status does not answer in time"
+        if isinstance(answer, Refusal):
+            return [], "status refused the request; run the same release of all services"
+        if answer.has_monitors and not self._has_monitors:
+            await asyncio.to_thread(
+                self._write, lambda one: advance_counter(one, counters, _HAS_MONITORS, [1])
+            )
+            self._has_monitors = True
+        if answer.unconfirmed is None:
+            return [], _NOT_READY
+        return [one for one, rests in zip(credits, answer.unconfirmed, strict=True) if not rests], ""
+
+    def _write(self, change: Callable[[Connection], None]) -> None:
+        with write_transaction(self._engine) as connection:
+            change(connection)
+
+    def _read_held(self) -> list[Credit]:
+        query = UNDER_REVIEW.with_only_columns(ledger_entries.c.record)
+        with read_transaction(self._engine) as connection:
+            records = connection.scalars(query.where(credit_reviews.c.reason == "unconfirmed"))
+            return [decode_credit(record.encode()) for record in records]
+
+    def _lift(self, credits: Sequence[Credit]) -> None:
+        is_cleared = tuple_(*unconfirmed_credits.c).in_([(one.credit, one.revision) for one in credits])
+        with write_transaction(self._engine) as connection:
+            connection.execute(delete(unconfirmed_credits).where(is_cleared))
+            update_reviews(connection, {one.credit for one in credits}, self._clock)

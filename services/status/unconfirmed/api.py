@@ -1,0 +1,78 @@
+"""The routes that list unconfirmed outages for staff, and that check credits for billing."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Sequence
+
+from fastapi import APIRouter
+from sqlalchemy.exc import DBAPIError
+
+from garant.client.status.locations import CreditCheck, UnconfirmedOutage
+from garant.errors import Unavailable
+from garant.time import format_instant
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.subscriptions import all_targets
+from services.status.history.consumer import EventConsumer
+from services.status.history.projection import PageProjection
+from services.status.unconfirmed.credits import rest_on_monitors
+from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.unconfirmed.watch import MonitorWatch
+from shared.requests.status.locations import CreditTotal
+from shared.topics import UPTIME_CHANGES
+from shared.web.api import Text
+
+
+def unconfirmed_routes(
+    projection: PageProjection, consumer: EventConsumer, replica: JournalReplica, watch: MonitorWatch
+) -> APIRouter:
+    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    routes = APIRouter(tags=["locations"])
+
+    def read_targets(subscription: str) -> Collection[str]:
+        with replica.reading() as histories:
+            found = (history.subscriptions.get(subscription) for history in histories.values())
+            return {target for one in found if one for target in all_targets(one)}
+
+    def judge(spans: Sequence[ReportedSpan], credits: Sequence[CreditTotal]) -> list[bool]:
+        if not (spans and credits):
+            return [False] * len(credits)
+        with replica.reading() as histories:
+            return list(rest_on_monitors(histories, spans, credits))
+
+    @routes.get("/unconfirmed-outages")
+    async def list_unconfirmed(target: Text = "", subscription: Text = "") -> list[UnconfirmedOutage]:
+        """The downtime that only untrusted monitors have reported, and that no correction covers: all of it,
+        or that of a `subscription` or a `target`. A correction to down confirms it."""
+        consumer.check_caught_up()
+        targets = await asyncio.to_thread(read_targets, subscription) if subscription else [target]
+        return [
+            UnconfirmedOutage(
+                target=one.target,
+                starts_at=format_instant(one.starts_at),
+                ends_at=format_instant(one.ends_at),
+                is_lasting=watch.is_lasting(one),
+                monitors=sorted(one.monitors),
+            )
+            for one in await watch.read_unconfirmed()
+            if one.target in targets or not (target or subscription)
+        ]
+
+    @routes.post("/unconfirmed-outages/check")
+    async def check_credits(credits: list[CreditTotal]) -> CreditCheck:
+        """Which of the credits would be smaller without unconfirmed outages, by all that is on
+        `uptime.changes` now. Billing asks before it books them."""
+        locations = projection.state.locations.values()
+        has_monitors = any(one.monitor and not one.trusted for one in locations)
+        try:
+            consumer.check_caught_up()
+            if credits and has_monitors:
+                await consumer.read_to_end(UPTIME_CHANGES)
+            spans = await watch.read_spans()
+            has_monitors |= bool(spans)
+            unconfirmed = await asyncio.to_thread(judge, spans, credits)
+        except (Unavailable, DBAPIError):  # billing must learn of the monitors all the same
+            return CreditCheck(has_monitors=has_monitors, unconfirmed=None)
+        return CreditCheck(has_monitors=has_monitors, unconfirmed=unconfirmed)
+
+    return routes

@@ -1,0 +1,63 @@
+"""Decides which credits rest on unconfirmed downtime, by computing them again as if that time had been up."""
+
+from __future__ import annotations
+
+from collections import ChainMap
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from garant.events import DowntimeCorrected
+from garant.time import Instant
+from services.sla.audit.recalculation import copy_credits
+from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.measures.timeline import NEVER, Timeline, add_correction
+from services.status.unconfirmed.downtime import ReportedSpan
+from shared.requests.status.locations import CreditTotal
+
+
+def rest_on_monitors(
+    histories: Mapping[int, History], spans: Sequence[ReportedSpan], credits: Sequence[CreditTotal]
+) -> Iterator[bool]:
+    """Whether each total may be more than its credit earns without the unconfirmed part of `spans`.
+
+    Only the corrections in `histories` count. So a total stays in doubt after its outage was corrected away,
+    although the revision that takes it back has not reached billing yet."""
+    reported = {span.target for span in spans}
+    numbers = {one.partition for one in credits} & histories.keys()
+    timelines = {number: _assume_up(histories[number], spans) for number in numbers}
+    caches: dict[int, dict[Any, Any]] = {number: {} for number in numbers}
+    for credit in credits:
+        history = histories.get(credit.partition) or History()
+        subscription = history.subscriptions.get(credit.subscription)
+        if subscription is not None and reported.isdisjoint(all_targets(subscription)):
+            yield False
+        elif subscription is None or history.position < credit.offset:
+            yield True  # billing asks again, when the replica has come that far
+        else:
+            own = timelines[credit.partition], history.terms, caches[credit.partition]
+            view = SubscriptionView(copy_credits(subscription), *own)
+            update_credits(view, min(span.starts_at for span in spans), subscription.evaluated_at)
+            earned = {
+                f"{credit.subscription}/{key.cause}/{key.name}": granted.total
+                for key, granted in granted_credits(view)
+            }
+            yield credit.total > earned.get(credit.credit, 0)
+
+
+def _assume_up(history: History, spans: Sequence[ReportedSpan]) -> Mapping[str, Timeline]:
+    """The timelines with the spans as up. Like the oldest of all imports, that gives way to every correction
+    and to counted requests."""
+    changed: dict[str, Timeline] = {}
+    for target, start, end, _ in spans:
+        if target not in changed:
+            line = history.targets.get(target) or Timeline()
+            changed[target] = replace(line, corrections=list(line.corrections))
+        up = DowntimeCorrected(target, Instant(start), Instant(end), "up", "", "", Instant(-NEVER), True)
+        add_correction(changed[target], up)
+    return ChainMap(changed, history.targets)  # type: ignore[arg-type]  # nothing is written

@@ -1,0 +1,70 @@
+"""Finds the downtime that rests on untrusted monitors alone. Times are in ms."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import NamedTuple
+
+from garant.time import HOUR
+from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.spans import merge_overlaps, overlay
+from services.status.history.projection import ProjectionState
+from services.status.history.target_history import TargetHistory
+from shared.calendar import local_date
+
+LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
+"""By a target and the instant of its change to down: since when only monitors vote down, and which."""
+
+
+class ReportedSpan(NamedTuple):
+    """Downtime that only the locations `monitors` vouch for. It ends with the target's last observation at
+    the latest, as it does for credits."""
+
+    target: str
+    starts_at: int
+    ends_at: int
+    monitors: Collection[str]
+
+
+def find_reported_spans(state: ProjectionState, lone: LoneVotes) -> list[ReportedSpan]:
+    """The spans of all targets, whether they were corrected or not. Those of one target ascend."""
+    concerned = {target for target, _ in lone}
+    spans: list[ReportedSpan] = []
+    for target, history in state.targets.items():
+        for span in _walk(state, target, lone) if history.monitors or target in concerned else ():
+            if spans and (spans[-1].target, spans[-1].ends_at) == (target, span.starts_at):
+                before = spans.pop()
+                span = before._replace(ends_at=span.ends_at, monitors={*before.monitors, *span.monitors})
+            spans.append(span)
+    return spans
+
+
+def _walk(state: ProjectionState, target: str, lone: LoneVotes) -> Iterator[ReportedSpan]:
+    history, terms = state.targets[target], state.terms
+    line, last = history.timeline, None  # the latest downtime, until the target is up again
+    ends = [*line.changed_at, line.observed_until][1:]
+    for at, end, seen, causes in zip(line.changed_at, ends, line.states, history.causes, strict=True):
+        if seen != "down":
+            last = None if seen == "up" else last
+            continue
+        # A change without any votes continues the outage that unmeasured time has interrupted.
+        first = last.monitors if last and not causes else history.monitors.get(at)
+        since, monitors = (at, first) if first else lone.get((target, at), (at, ()))
+        span = ReportedSpan(target, since, end, monitors if state.trusted.isdisjoint(monitors) else ())
+        # Short unmeasured time counts as down only because of the downtime on both of its sides.
+        if last and (beside := last.monitors or (span.monitors if since == at else ())):
+            bridge_ms = terms.bridge_hours(local_date(last.ends_at, terms.zone)) * HOUR
+            if 0 < at - last.ends_at <= bridge_ms:
+                yield ReportedSpan(target, last.ends_at, at, beside)
+        if span.monitors and since < end:
+            yield span
+        last = span
+
+
+def leave_out_corrected(span: ReportedSpan, history: TargetHistory) -> list[ReportedSpan]:
+    """The parts of a span that no correction covers: nobody has confirmed or denied them."""
+    corrected = merge_overlaps((one.starts_at, one.ends_at) for one in history.timeline.corrections)
+    parts = overlay(
+        [(span.starts_at, span.ends_at, True)], clip(corrected, span.starts_at, span.ends_at), False
+    )
+    return [span._replace(starts_at=start, ends_at=end) for start, end, is_open in parts if is_open]

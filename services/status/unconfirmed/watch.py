@@ -1,0 +1,104 @@
+"""Notices outages that come to rest on monitors alone after they began.
+
+Agents may have died, or they see the target up again while a monitor's call about that was lost, and the tie
+keeps it down. No event says so, only the latest results do: so the database remembers it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from typing import Any
+
+from sqlalchemy import Engine, select
+
+from garant.client.conditions import ConditionCase
+from garant.events import TargetConfigured
+from garant.time import MINUTE, SECOND
+from services.status.history.projection import PageProjection
+from services.status.tables import lone_votes
+from services.status.targets.latest_results import LatestResults, Results
+from services.status.unconfirmed.downtime import (
+    LoneVotes,
+    ReportedSpan,
+    find_reported_spans,
+    leave_out_corrected,
+)
+from shared.clock import Clock
+from shared.conditions.declarations import Finding
+from shared.database import insert_missing, read_transaction, write_transaction
+from shared.locations.monitors import REPORTED_BY
+
+_ALONE_MS = 5 * MINUTE
+"""A monitor may notice this much later than the agents that an outage is over."""
+
+
+def judge_votes(
+    target: TargetConfigured, results: Results, since: int, now: int
+) -> tuple[int, list[str], bool]:
+    """Of a target that is down: when an agent voted so last (ms, at least `since`), the monitors that have
+    voted down for too long after that, and whether another location votes up meanwhile."""
+    checks = {one.check for one in target.checks if one.required} or {one.check for one in target.checks}
+    votes = [(at, one) for (at, check), one in results.items() if check in checks and at in target.locations]
+    failed = (one for _, one in votes if one.outcome == "down")
+    since = max([since, *(one.slot for one in failed if not (one.error or "").startswith(REPORTED_BY))])
+    patience = _ALONE_MS + target.interval_s * SECOND
+    recent = [(at, one.outcome) for at, one in votes if one.slot > max(since + patience, now - patience)]
+    monitors = sorted({at for at, outcome in recent if outcome == "down"})
+    return since, monitors, any(outcome == "up" for _, outcome in recent)
+
+
+class MonitorWatch:
+    """For the event loop only. Its methods raise DBAPIError."""
+
+    def __init__(
+        self, engine: Engine, projection: PageProjection, results: LatestResults, clock: Clock
+    ) -> None:
+        self._engine, self._projection, self._results, self._clock = engine, projection, results, clock
+        self._seen_until: dict[tuple[str, int], int] = {}
+        """For each outage that lasts, when an agent saw it last. A new process knows only its start."""
+        self._disputed: dict[str, list[str]] = {}
+        """By monitor, the targets that it keeps down although another location votes up."""
+
+    async def read_spans(self) -> list[ReportedSpan]:
+        """Looks at the latest votes, and returns all downtime that rests on monitors alone."""
+        state, before, rows = self._projection.state, self._seen_until, []
+        self._seen_until, self._disputed = {}, {}
+        for target, configured in state.configured.items():
+            if (history := state.targets.get(target)) and history.timeline.states[-1:] == ["down"]:
+                at, results = history.timeline.changed_at[-1], self._results.of(target)
+                known = before.get((target, at), at)
+                since, monitors, is_disputed = judge_votes(configured.event, results, known, self._clock())
+                self._seen_until[target, at] = since
+                if monitors:
+                    rows.append({"target": target, "down_at": at, "since": since, "monitors": monitors})
+                for monitor in monitors if is_disputed else ():
+                    self._disputed.setdefault(monitor, []).append(target)
+        return find_reported_spans(state, await asyncio.to_thread(self._remember, rows))
+
+    async def read_unconfirmed(self) -> list[ReportedSpan]:
+        """What nobody has confirmed or corrected of that downtime."""
+        spans, histories = await self.read_spans(), self._projection.state.targets
+        return [part for span in spans for part in leave_out_corrected(span, histories[span.target])]
+
+    def is_lasting(self, span: ReportedSpan) -> bool:
+        """Whether the span is the latest part of an outage that goes on."""
+        line = self._projection.state.targets[span.target].timeline
+        return line.states[-1] == "down" and span.ends_at >= line.observed_until
+
+    async def find_conditions(self) -> list[Finding]:
+        """Finds the targets with unconfirmed outages that are over, and the monitors that seem stuck."""
+        ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
+        return [
+            *(("outages_unconfirmed", ConditionCase(subject=one, value=n)) for one, n in ended.items()),
+            *(
+                ("monitor_stuck", ConditionCase(subject=monitor, detail=", ".join(targets)))
+                for monitor, targets in self._disputed.items()
+            ),
+        ]
+
+    def _remember(self, rows: list[dict[str, Any]]) -> LoneVotes:
+        with (write_transaction if rows else read_transaction)(self._engine) as connection:
+            insert_missing(connection, lone_votes, rows)
+            stored = connection.execute(select(lone_votes))
+            return {(row.target, row.down_at): (row.since, row.monitors) for row in stored}

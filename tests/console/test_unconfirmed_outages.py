@@ -1,0 +1,52 @@
+"""From an outage that only a monitor has reported to its credit, through all services and a real browser."""
+
+import time
+
+from playwright.sync_api import expect
+
+from garant.client import BILLING, STATUS
+from garant.events import Evidence, TargetObserved, TargetStateChanged
+from garant.events.codec import encode
+from garant.time import DAY, HOUR, Instant, format_instant
+from tests.console.conftest import find_accessibility_problems
+from tests.garant_up import garant_in
+from tests.waiting import eventually
+
+KUMA = (Evidence("monitor", "kuma", "reported by Uptime Kuma"),)
+
+
+def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(olga, installation, tmp_path):
+    name, start = f"kuma-{time.time_ns()}", (int(time.time() * 1_000) - 10 * DAY) // HOUR * HOUR
+    sold = {"deployment": "cloud", "price": "1200.00", "term": "year", "language": "en", "targets": [name]}
+    starts_on = format_instant(start - DAY)[:10]
+    BILLING.post("/subscriptions", sold | {"account": name, "subscription": name, "starts_on": starts_on})
+    hours = {-48: "up", 0: "down", 30: "up", 40: "down", 41: "up"}
+    changes = [(Instant(start + hour * HOUR), state) for hour, state in hours.items()]
+    history = [TargetStateChanged(name, at, state, at, KUMA * (state == "down")) for at, state in changes]
+    lines = map(encode, [*history, TargetObserved(name, Instant(start + 10 * DAY))])
+    (tmp_path / "history.jsonl").write_bytes(b"\n".join(lines))
+    garant_in(installation)("publish", str(tmp_path / "history.jsonl"))
+
+    def read_credits():
+        return [one for one in BILLING.get("/credits", account=name) if one["cause"] == "outage"]
+
+    (credit,) = eventually(read_credits)
+    assert (credit["status"], credit["review"]) == ("held", "unconfirmed")
+    explained = garant_in(installation)("explain", credit["credit"])
+    assert "because: reported by Uptime Kuma from kuma" in " ".join(explained.split()), explained
+    olga.goto(f"/credits/{credit['credit']}")
+    expect(olga.get_by_text("Downtime reported by Uptime Kuma (location kuma).")).to_be_visible()
+    olga.get_by_role("link", name="Confirm or correct them").click()
+    expect(olga.get_by_text("Reported only by kuma")).to_have_count(1)
+    assert find_accessibility_problems(olga) == []
+    olga.get_by_role("button", name="Confirm the selected outages").click()
+    expect(olga.get_by_text("No unconfirmed outages in this period")).to_be_visible()
+    eventually(lambda: not read_credits()[0]["held"])
+    assert read_credits()[0]["granted"] == credit["granted"]
+
+    olga.goto("/today")
+    olga.get_by_role("link", name=f"Outages of {name} that only a monitor has reported: 1").click()
+    expect(olga.get_by_role("heading", name="Unconfirmed outages")).to_be_visible()
+    olga.get_by_role("button", name="Confirm the selected outages").click()
+    expect(olga.get_by_text("Outages confirmed: 1.")).to_be_visible()
+    assert STATUS.get("/unconfirmed-outages", target=name) == []

@@ -1,0 +1,227 @@
+"""Which downtime rests on a monitor alone, and which credits rest on that. The credits are those of the real
+projection, for CHF 3,000 a month."""
+
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from garant.events import Check, Evidence, LocationConfigured, TargetConfigured
+from garant.terms import Exact
+from garant.time import DAY, HOUR, MINUTE
+from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
+from services.status.history.target_history import forget_before
+from services.status.targets.latest_results import LatestResult
+from services.status.unconfirmed.credits import rest_on_monitors
+from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
+from services.status.unconfirmed.watch import MonitorWatch, judge_votes
+from shared.requests.status.locations import CreditTotal
+from tests.sla.other_terms import promise, subscribed, tiers, uptime
+from tests.sla.story import Story, corrected, granted, instant, observed, started, state
+from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
+
+KUMA = Evidence("monitor", "kuma", "reported by Uptime Kuma")
+GATUS = Evidence("monitor", "gatus", "reported by Gatus")
+AGENT = Evidence("tcp:443", "zurich", "refused")
+START = instant("2026-11-02 00:00")
+TIERS = promise(uptime(credit=tiers(("99.9", "10"), ("99", "25"), ("95", "100"))))
+
+
+def at(hours):
+    return instant(START + round(hours * HOUR))
+
+
+def down(hour, *because):
+    return replace(state(at(hour), "down"), because=because)
+
+
+def up(hour):
+    return state(at(hour), "up")
+
+
+def gap(hour):
+    return state(at(hour), "unmeasured")
+
+
+def trust(location, trusted=True):
+    return LocationConfigured(location, "digest", START, "anna", "uptime-kuma", trusted)
+
+
+def unconfirmed(page, lone=None):
+    now = page.projection.state
+    spans = find_reported_spans(now, lone or {})
+    parts = [part for span in spans for part in leave_out_corrected(span, now.targets[span.target])]
+    return [((one.starts_at - START) / HOUR, (one.ends_at - START) / HOUR) for one in parts]
+
+
+def page_of(*events):
+    return ProjectedPage({"shop": ["app"]}).record(up(0), *events)
+
+
+@pytest.mark.parametrize(
+    ("events", "hours"),
+    [
+        ([down(1, KUMA), up(2)], [(1, 2)]),
+        ([down(1, KUMA, AGENT), up(2)], []),
+        ([down(1), up(2)], []),
+        ([down(1, KUMA), down(1, AGENT), up(2)], []),
+        ([down(1, KUMA), up(2), down(3), up(4)], [(1, 2)]),
+        ([down(1, KUMA), observed(at(3))], [(1, 3)]),
+        ([down(1, KUMA, GATUS), up(2), trust("gatus")], []),
+        ([trust("kuma"), down(1, KUMA), up(2), trust("kuma", trusted=False)], [(1, 2)]),
+        (
+            [down(1, KUMA), up(5), corrected(at(0), at(2), "down"), corrected(at(3), at(4), "up")],
+            [(2, 3), (4, 5)],
+        ),
+        ([down(1, KUMA), gap(2), up(2.5)], [(1, 2)]),
+        ([down(1, KUMA), gap(2), down(2.5), up(3)], [(1, 3)]),
+        ([down(1, KUMA), gap(2), down(2.5, AGENT), up(3)], [(1, 2.5)]),
+        ([down(1, AGENT), gap(2), down(2.5, KUMA), up(3)], [(2, 3)]),
+        ([down(1, KUMA), gap(2), down(100, KUMA), up(101)], [(1, 2), (100, 101)]),
+    ],
+)
+def test_downtime_is_unconfirmed_if_only_untrusted_monitors_voted_for_it(events, hours):
+    assert unconfirmed(page_of(*events)) == hours
+
+
+def test_the_rest_of_an_outage_is_unconfirmed_once_only_a_monitor_votes_down():
+    page = page_of(down(1, KUMA, AGENT), gap(5), down(5.5), up(6))
+    lone = {("app", at(1)): (at(2), ["kuma"])}
+    assert unconfirmed(page, lone) == [(2, 6)]
+    assert unconfirmed(page.record(trust("kuma")), lone) == []
+
+
+def test_neither_age_nor_a_snapshot_confirms_an_outage(tmp_path):
+    page = page_of(down(1, KUMA), up(2), down(3, AGENT), up(4))
+    forget_before(page.projection.state.targets["app"], START + 900 * DAY)
+    saved = decode_snapshot(encode_snapshot(page.projection.state))
+    assert unconfirmed(ProjectedPage({"shop": ["app"]}, state=saved)) == [(1, 2)]
+
+
+def test_a_snapshot_that_an_earlier_release_wrote_of_such_an_outage_is_not_used(tmp_path):
+    saved = page_of(down(1, KUMA)).projection.state
+    saved.targets["app"].monitors.clear()
+    (tmp_path / "snapshot").write_bytes(encode_snapshot(saved))
+    assert not open_projection(
+        page_config({"shop": ["app"]}), tmp_path / "snapshot", 0, SILENT_AFTER
+    ).positions
+
+
+@pytest.mark.parametrize(
+    ("agent", "check", "minutes", "expected"),
+    [
+        ((60, "down"), "tcp:443", 60, (60, [], False)),
+        ((60, "up"), "tcp:443", 60, (10, ["kuma"], True)),
+        ((15, "up"), "tcp:443", 15, (10, [], False)),  # the monitor may still be about to notice
+        ((20, "down"), "tcp:443", 60, (20, ["kuma"], False)),  # the agent has died
+        ((60, "down"), "icmp", 60, (10, ["kuma"], False)),  # that check decides nothing
+    ],
+)
+def test_a_monitor_is_alone_some_minutes_after_the_last_vote_of_an_agent(agent, check, minutes, expected):
+    checks = Check("tcp:443", True), Check("icmp", False)
+    target = TargetConfigured("app", "App", "app.example", 60, checks, ("kuma", "zurich"), 2, 2, "anna")
+    results = {
+        ("kuma", "tcp:443"): LatestResult(minutes * MINUTE, "down", None, KUMA.error),
+        ("zurich", check): LatestResult(agent[0] * MINUTE, agent[1], None, None),
+    }
+    since, *votes = judge_votes(target, results, 10 * MINUTE, minutes * MINUTE)
+    assert (since / MINUTE, *votes) == expected
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
+async def test_a_tie_is_urgent_and_its_time_stays_unconfirmed_after_a_restart(engine):
+    checks = (Check("tcp:443", True),)
+    target = TargetConfigured("app", "App", "app.example", 60, checks, ("kuma", "zurich"), 2, 2, "anna")
+    page, votes = page_of(target, down(1, KUMA, AGENT)), {}
+
+    def new_watch():
+        return MonitorWatch(engine, page.projection, SimpleNamespace(of=lambda _: votes), lambda: page.now)
+
+    async def vote(watch, hour, outcome):
+        page.record(observed(at(hour))).now = at(hour)
+        votes["kuma", "tcp:443"] = LatestResult(at(hour), "down", None, KUMA.error)
+        votes["zurich", "tcp:443"] = LatestResult(at(hour), outcome, None, None)
+        return [(name, case.subject) for name, case in await watch.find_conditions()]
+
+    watch = new_watch()
+    assert await vote(watch, 2, "down") == []
+    assert await vote(watch, 3, "up") == [("monitor_stuck", "kuma")]
+    watch = new_watch()
+    assert await vote(watch, 4, "down") == []
+    page.record(up(5))
+    assert await vote(watch, 6, "up") == [("outages_unconfirmed", "app")]
+    assert [one[1:3] for one in await watch.read_unconfirmed()] == [(at(2), at(5))]
+
+
+class November:
+    """The same events in the journal and in the status service."""
+
+    def __init__(self, story, *events):
+        self.story, self.page = story, page_of()
+        self.record(
+            "2026-12-01 00:00", state("2026-11-01 00:00", "up"), *events, observed("2026-12-01 00:00")
+        )
+        story.pass_time("2026-12-01 06:00")
+        self.credits = granted(story.emitted)
+
+    def record(self, when, *events):
+        self.page.record(*events)
+        return granted(self.story.at(when).record(*events))
+
+    def rests(self, *credits):
+        totals = [
+            CreditTotal(
+                subscription=one.subscription,
+                credit=one.credit,
+                total=one.total,
+                partition=0,
+                offset=one.journal.offset,
+            )
+            for one in credits or self.credits
+        ]
+        spans = find_reported_spans(self.page.projection.state, {})
+        return list(rest_on_monitors({0: self.story.projection.history}, spans, totals))
+
+
+@pytest.mark.parametrize(
+    ("terms", "seen_hours", "rests"),
+    [(TIERS, 0.1, True), (TIERS, 2, False), (TIERS, 7, True), (promise(uptime(credit=Exact())), 8, True)],
+)
+def test_a_credit_rests_on_a_monitor_only_if_it_would_be_smaller_without(terms, seen_hours, rests):
+    month = November(subscribed(terms), down(1, AGENT), up(1 + seen_hours), down(20, KUMA), up(21))
+    before = month.story.projection.history.subscriptions["S-1"].uptime_credits.copy()
+    assert month.rests() == [rests]
+    assert month.story.projection.history.subscriptions["S-1"].uptime_credits == before
+    assert month.record("2026-12-10 09:00", corrected(at(20), at(21), "down")) == []
+    assert month.rests() == [False]
+
+
+def test_only_the_outage_that_the_monitor_alone_saw_has_its_credit_held():
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(starts_on="2026-11-01"))
+    month = November(story, down(1, AGENT), up(31), down(100, KUMA), up(130))
+    assert ([one.cause for one in month.credits], month.rests()) == (["outage"] * 2, [False, True])
+
+
+def test_a_total_stays_held_after_its_outage_was_corrected_away():
+    month = November(subscribed(TIERS), down(1, AGENT), up(3), down(20, KUMA), up(30))
+    denial = corrected(at(20), at(30), "up")
+    month.page.record(denial)
+    assert month.rests() == [True]  # the journal lacks the correction
+    (lower,) = month.record("2026-12-10 09:00", denial)
+    assert (lower.total, month.rests(*month.credits, lower)) == (300_00, [True, False])
+
+
+def test_a_correction_that_brings_no_revision_does_not_confirm_the_other_outages():
+    month = November(subscribed(TIERS), down(1, KUMA), up(5), down(20, KUMA), up(22))
+    assert month.record("2026-12-10 09:00", corrected(at(1), at(5), "up")) == []
+    assert month.rests() == [True]
+
+
+def test_a_credit_that_the_replica_has_not_reached_is_in_doubt_unless_no_monitor_concerns_it():
+    month = November(subscribed(TIERS), down(1, AGENT), up(3), down(20, KUMA), up(21))
+    (credit,) = month.credits
+    ahead = replace(credit, journal=replace(credit.journal, offset=1_000))
+    assert month.rests(credit, ahead) == [False, True]
+    month.page.record(trust("kuma"), replace(down(1, GATUS), target="db"), observed(at(2), "db"))
+    assert month.rests(ahead) == [False]
