@@ -3168,8 +3168,8 @@ components:
       - author
     LocationHeard:
       title: LocationHeard
-      description: The receiver accepted a call from the location `at` this time, and the last call that was more
-        than a sign of life at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless
+      description: The receiver accepted a call from the location `at` this time, and the last one with results
+        or a webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless
         a good one has followed.
       type: object
       properties:
