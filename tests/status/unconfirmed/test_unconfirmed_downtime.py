@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from garant.events import Check, Evidence, LocationConfigured, TargetConfigured
 from garant.terms import Exact
 from garant.time import DAY, HOUR, MINUTE
+from services.console.screens.credits.explanation import _list_reporters
 from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
 from services.status.history.target_history import forget_before
 from services.status.targets.latest_results import LatestResult
@@ -16,6 +17,7 @@ from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.requests.status.locations import CreditTotal
+from tests.audit.test_other_terms import explain
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
 from tests.sla.story import Story, corrected, granted, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
@@ -225,3 +227,9 @@ def test_a_credit_that_the_replica_has_not_reached_is_in_doubt_unless_no_monitor
     assert month.rests(credit, ahead) == [False, True]
     month.page.record(trust("kuma"), replace(down(1, GATUS), target="db"), observed(at(2), "db"))
     assert month.rests(ahead) == [False]
+
+
+def test_the_explanation_names_the_monitor_of_an_outage_that_was_confirmed_in_time():
+    confirmed = corrected(at(1), at(3), "down", at=at(4))
+    found, _ = explain(November(subscribed(TIERS), down(1, KUMA), up(3), confirmed).story)
+    assert _list_reporters(found) == [("kuma", "Uptime Kuma")]

@@ -14,7 +14,7 @@ from msgspec import Struct
 from garant.client.billing.credits import CreditRecordResponse
 from garant.client.billing.portal import OwnCreditRecord
 from garant.client.reading import takes_json
-from garant.events import Credit
+from garant.events import Credit, TargetStateChanged
 from garant.events.codec import decode_credit
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
@@ -185,8 +185,11 @@ def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit
 
 
 def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
-    """The location and the product of each monitor that voted for the downtime."""
-    votes = ((vote.location, vote.error or "") for period in found.target_periods for vote in period.because)
+    """The location and the product of each monitor that voted for the downtime. A confirmed period has no
+    votes of its own, but the change at which it began has."""
+    changes = [one.event for one in found.changes if isinstance(one.event, TargetStateChanged)]
+    reasons = [one.because for one in changes] + [period.because for period in found.target_periods]
+    votes = ((vote.location, vote.error or "") for because in reasons for vote in because)
     return sorted(
         {(at, error.removeprefix(REPORTED_BY)) for at, error in votes if error.startswith(REPORTED_BY)}
     )
