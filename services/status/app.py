@@ -191,7 +191,7 @@ async def _run(
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock, signer, name_target),
-        unconfirmed_routes(projection, consumer, replica, monitors),
+        unconfirmed_routes(consumer, replica, monitors, clock),
         late_fact_routes(replica),
         consequence_routes(replica, clock),
         report_routes(report, clock),

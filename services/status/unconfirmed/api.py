@@ -14,17 +14,17 @@ from garant.time import format_instant
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.history.consumer import EventConsumer
-from services.status.history.projection import PageProjection
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.watch import MonitorWatch
+from shared.clock import Clock
 from shared.requests.status.locations import CreditTotal
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import Text
 
 
 def unconfirmed_routes(
-    projection: PageProjection, consumer: EventConsumer, replica: JournalReplica, watch: MonitorWatch
+    consumer: EventConsumer, replica: JournalReplica, watch: MonitorWatch, clock: Clock
 ) -> APIRouter:
     """The routes. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["locations"])
@@ -62,8 +62,7 @@ def unconfirmed_routes(
     async def check_credits(credits: list[CreditTotal]) -> CreditCheck:
         """Which of the credits would be smaller without unconfirmed outages, by all that is on
         `uptime.changes` now. Billing asks before it books them."""
-        locations = projection.state.locations.values()
-        has_monitors = any(one.monitor and not one.trusted for one in locations)
+        has_monitors, watch.asked_at = watch.has_monitors, clock()
         try:
             consumer.check_caught_up()
             if credits and has_monitors:

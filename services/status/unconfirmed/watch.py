@@ -31,6 +31,7 @@ from shared.locations.monitors import REPORTED_BY
 
 _ALONE_MS = 5 * MINUTE
 """A monitor may notice this much later than the agents that an outage is over."""
+_ASKED_WITHIN_MS = 15 * MINUTE
 
 
 def judge_votes(
@@ -59,6 +60,13 @@ class MonitorWatch:
         """For each outage that lasts, when an agent saw it last. A new process knows only its start."""
         self._disputed: dict[str, list[str]] = {}
         """By monitor, the targets that it keeps down although another location votes up."""
+        self.asked_at = clock()
+        """When billing last asked about credits, or else when this process started."""
+
+    @property
+    def has_monitors(self) -> bool:
+        """Whether any location is a monitor that staff do not trust."""
+        return any(one.monitor and not one.trusted for one in self._projection.state.locations.values())
 
     async def read_spans(self) -> list[ReportedSpan]:
         """Looks at the latest votes, and returns all downtime that rests on monitors alone."""
@@ -87,9 +95,12 @@ class MonitorWatch:
         return line.states[-1] == "down" and span.ends_at >= line.observed_until
 
     async def find_conditions(self) -> list[Finding]:
-        """Finds the targets with unconfirmed outages that are over, and the monitors that seem stuck."""
+        """Finds the targets with unconfirmed outages that are over, the monitors that seem stuck, and a
+        billing that does not ask: it would hold nothing if it had never reached this service."""
+        is_unasked = self.has_monitors and self._clock() - self.asked_at > _ASKED_WITHIN_MS
         ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
         return [
+            *([("billing_not_asking", ConditionCase())] if is_unasked else ()),
             *(("outages_unconfirmed", ConditionCase(subject=one, value=n)) for one, n in ended.items()),
             *(
                 ("monitor_stuck", ConditionCase(subject=monitor, detail=", ".join(targets)))

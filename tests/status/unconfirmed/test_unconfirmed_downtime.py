@@ -154,6 +154,11 @@ async def test_a_tie_is_urgent_and_its_time_stays_unconfirmed_after_a_restart(en
     assert await vote(watch, 6, "up") == [("outages_unconfirmed", "app")]
     assert [one[1:3] for one in await watch.read_unconfirmed()] == [(at(2), at(5))]
 
+    page.record(trust("gatus", trusted=False))  # and billing has never asked
+    assert ("billing_not_asking", "") in await vote(watch, 7, "up")
+    watch.asked_at = at(8)
+    assert await vote(watch, 8, "up") == [("outages_unconfirmed", "app")]
+
 
 class November:
     """The same events in the journal and in the status service."""

@@ -51,12 +51,13 @@ class OutageCheck:
 
     def __init__(self, engine: Engine, status: SupportClient, clock: Clock) -> None:
         self._engine, self._status, self._clock = engine, status, clock
-        self._has_monitors, self.problem = False, ""
+        self._has_monitors, self._is_away, self.problem = False, False, ""
 
     async def mark(self, credits: Sequence[Credit]) -> None:
         """Marks those of the revisions that are to be held when they are booked."""
         if credits := list(filter(_may_rest, credits)):
-            cleared, _ = await self.ask(credits)
+            # Booking must not wait for a timeout with every batch; `run` asks again.
+            cleared, _ = ([], "") if self._is_away else await self.ask(credits)
             if doubtful := [one for one in credits if one not in cleared]:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
 
@@ -83,7 +84,9 @@ class OutageCheck:
         try:
             answer = await asyncio.wait_for(self._status.call(CHECK_CREDITS, body=body), _TIMEOUT_S)
         except (SupportAway, TimeoutError, ValueError) as error:  # the last for an answer of something else
+            self._is_away = True
             return [], str(error) or "status does not answer in time"
+        self._is_away = False
         if isinstance(answer, Refusal):
             return [], "status refused the request; run the same release of all services"
         if answer.has_monitors and not self._has_monitors:
