@@ -201,6 +201,10 @@ def test_the_form_of_a_target_offers_monitors_and_needs_no_host_for_them(ida: Pa
     expect(ida.get_by_text("granted without confirmation")).to_be_visible()
     changed = STATUS.get("/locations/quiet")
     assert (changed["silent_after_minutes"], changed["targets"]) == (10, ["kiosk"])
+    ida.get_by_role("link", name="Edit", exact=True).click()
+    ida.get_by_label("The monitor sends a sign of life").uncheck()
+    ida.get_by_role("button", name="Save").click()
+    expect(ida.get_by_text("This monitor sends no sign of life")).to_be_visible()
 
 
 @pytest.mark.usefixtures("ida")
