@@ -63,6 +63,8 @@ def _with_start(report: Report, since: int | None) -> Iterator[Report]:
                 f"the outage of {_excerpt(report.name)} ends before it starts; check its times"
             )
         yield report._replace(state="down", at=since)
+        if report.at is None:
+            report = report._replace(since=since)
     yield report
 
 

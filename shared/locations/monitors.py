@@ -35,13 +35,15 @@ ReportedState = Literal["up", "down"]
 
 class Report(NamedTuple):
     """One change in a monitor's call. `at` is None where the call has no time. `alert` tells apart several
-    alerts about one name. A reminder repeats a state instead of announcing a change."""
+    alerts about one name. A reminder repeats a state instead of announcing a change. An "up" without a time
+    may say in `since` when the outage began that it ends."""
 
     name: str
     state: ReportedState
     at: int | None = None
     alert: str = ""
     is_reminder: bool = False
+    since: int | None = None
 
     @property
     def alert_id(self) -> str:
@@ -58,11 +60,15 @@ def add_report(
     if before is not None:
         if any((one.at, one.state) == (report.at, report.state) for one in known):
             return before
+        if any(one.at == report.since and one.received_at < now for one in known[:-1]):
+            return before  # it ends an outage that a later change has already ended
         # Once staff have cleared an outage, any other word that it lasts is news.
         is_cleared = known[-1].state == "down" and not is_down(before, location)
         if not is_cleared and _is_reminder(known, report, now):
             return before
-    change = ReportedChange(Instant(now if report.at is None else report.at), report.state, Instant(now))
+    # A report without a time is the newest, even if the monitor's clock is ahead or ours was set back.
+    at = max([now, *(one.at for one in known)]) if report.at is None else report.at
+    change = ReportedChange(Instant(at), report.state, Instant(now))
     changes = sorted((*known, change), key=lambda one: one.at)
     return MonitorReported(location.location, report.alert_id, report.name, tuple(changes[-MAX_CHANGES:]))
 

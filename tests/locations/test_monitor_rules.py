@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 
 import pytest
@@ -9,10 +10,12 @@ import pytest
 from garant.events import MAX_CHANGES, LocationHeard
 from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.locations import monitors
+from shared.locations.formats import read_call
 from shared.locations.monitors import Report
 from tests.locations.receiver import location, target
 
 KUMA = location("kuma", "json")
+DAY_S = 1_793_491_200
 
 
 def alert_after(*calls, monitor=KUMA):
@@ -56,6 +59,30 @@ def test_the_newest_change_holds_in_whatever_order_and_however_often_calls_arriv
 )
 def test_late_and_lost_calls_leave_spans_for_staff_to_correct(calls, spans):
     assert missed(*calls) == spans
+
+
+def better_stack(*calls):
+    """Each call is about the incident that began at some minute: its state, that minute, and its arrival."""
+    alert = None
+    for state, start, arrival in calls:
+        body = {"name": "shop", "state": state, "at" if state == "down" else "since": DAY_S + start * 60}
+        for report in read_call("better-stack", json.dumps(body).encode()):
+            alert = monitors.add_report(alert, KUMA, report, DAY_S * SECOND + arrival * MINUTE)
+    return [one.state for one in alert.changes]
+
+
+def test_the_repeated_end_of_an_earlier_outage_does_not_end_the_present_one():
+    first = ("down", 10, 10), ("up", 10, 20)
+    assert better_stack(*first, ("down", 30, 30), ("up", 10, 31)) == ["down", "up", "down"]
+    assert better_stack(*first, ("up", 10, 60)) == ["down", "up"]
+    assert better_stack(first[0], ("down", 30, 30), ("up", 10, 31)) == ["down", "down"]
+    assert better_stack(first[0], ("down", 30, 30), ("up", 30, 31)) == ["down", "down", "up"]
+
+
+def test_a_call_without_a_time_is_the_newest_whatever_the_clocks_say():
+    assert better_stack(("down", 18, 10), ("up", 18, 15)) == ["down", "up"]  # the monitor's clock is ahead
+    set_back = alert_after(("down", None, 60), ("up", None, 5))
+    assert not monitors.is_down(set_back, KUMA)
 
 
 def test_an_outage_that_staff_have_cleared_stays_over_until_the_next_one():

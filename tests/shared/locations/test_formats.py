@@ -194,7 +194,10 @@ def test_the_template_for_uptimerobot_is_read(kind, states):
 def test_the_templates_for_better_stack_are_read():
     values = {"$NAME": "Shop", "$STARTED_AT": "2026-11-01T09:30:00.000Z"}
     assert filled("better-stack", values) == [Report("Shop", "down", START)]
-    assert filled("better-stack", values, 1) == [Report("Shop", "down", START), Report("Shop", "up")]
+    assert filled("better-stack", values, 1) == [
+        Report("Shop", "down", START),
+        Report("Shop", "up", since=START),
+    ]
 
 
 @pytest.mark.parametrize(
