@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from bisect import bisect_left, bisect_right
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import groupby
+from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 from garant.time import HOUR
@@ -61,10 +64,18 @@ def _walk(state: ProjectionState, target: str, lone: LoneVotes) -> Iterator[Repo
         last = span
 
 
-def leave_out_corrected(span: ReportedSpan, history: TargetHistory) -> list[ReportedSpan]:
-    """The parts of a span that no correction covers: nobody has confirmed or denied them."""
-    corrected = merge_overlaps((one.starts_at, one.ends_at) for one in history.timeline.corrections)
-    parts = overlay(
-        [(span.starts_at, span.ends_at, True)], clip(corrected, span.starts_at, span.ends_at), False
-    )
-    return [span._replace(starts_at=start, ends_at=end) for start, end, is_open in parts if is_open]
+def leave_out_corrected(
+    spans: Iterable[ReportedSpan], histories: Mapping[str, TargetHistory]
+) -> Iterator[ReportedSpan]:
+    """The parts of the spans that no correction covers: nobody has confirmed or denied them."""
+    for target, own in groupby(spans, attrgetter("target")):
+        corrections = histories[target].timeline.corrections
+        corrected = merge_overlaps((one.starts_at, one.ends_at) for one in corrections)
+        for span in own:
+            # Each confirmed outage has a correction, so a span must not look at all of them.
+            first = bisect_right(corrected, span.starts_at, key=itemgetter(1))
+            inside = corrected[first : bisect_left(corrected, span.ends_at, key=itemgetter(0))]
+            whole = span.starts_at, span.ends_at
+            for start, end, is_open in overlay([(*whole, True)], clip(inside, *whole), False):
+                if is_open:
+                    yield span._replace(starts_at=start, ends_at=end)

@@ -85,9 +85,8 @@ class MonitorWatch:
         return find_reported_spans(state, await asyncio.to_thread(self._remember, rows))
 
     async def read_unconfirmed(self) -> list[ReportedSpan]:
-        """What nobody has confirmed or corrected of that downtime."""
-        spans, histories = await self.read_spans(), self._projection.state.targets
-        return [part for span in spans for part in leave_out_corrected(span, histories[span.target])]
+        """Returns the downtime that rests on monitors alone, and that nobody has confirmed or corrected."""
+        return list(leave_out_corrected(await self.read_spans(), self._projection.state.targets))
 
     def is_lasting(self, span: ReportedSpan) -> bool:
         """Whether the span is the latest part of an outage that goes on."""

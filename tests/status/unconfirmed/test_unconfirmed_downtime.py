@@ -51,8 +51,7 @@ def trust(location, trusted=True):
 
 def unconfirmed(page, lone=None):
     now = page.projection.state
-    spans = find_reported_spans(now, lone or {})
-    parts = [part for span in spans for part in leave_out_corrected(span, now.targets[span.target])]
+    parts = leave_out_corrected(find_reported_spans(now, lone or {}), now.targets)
     return [((one.starts_at - START) / HOUR, (one.ends_at - START) / HOUR) for one in parts]
 
 
@@ -74,6 +73,18 @@ def page_of(*events):
         (
             [down(1, KUMA), up(5), corrected(at(0), at(2), "down"), corrected(at(3), at(4), "up")],
             [(2, 3), (4, 5)],
+        ),
+        (
+            [
+                down(1, KUMA),
+                up(2),
+                down(3, KUMA),
+                up(5),
+                down(6, KUMA),
+                up(7),
+                corrected(at(2), at(4), "down"),
+            ],
+            [(1, 2), (4, 5), (6, 7)],
         ),
         ([down(1, KUMA), gap(2), up(2.5)], [(1, 2)]),
         ([down(1, KUMA), gap(2), down(2.5), up(3)], [(1, 3)]),
