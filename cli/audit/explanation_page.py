@@ -185,9 +185,8 @@ def _reason(period: TargetPeriod, zone: str) -> str:
     locations: dict[str, list[str]] = {}
     for vote in period.because:
         error = vote.error or "failed"
-        is_of_monitor = vote.check == MONITOR_CHECK or error.startswith(
-            REPORTED_BY
-        )  # it runs no check of ours
+        # A monitor runs none of our checks, so its vote is shown without one.
+        is_of_monitor = vote.check == MONITOR_CHECK or error.startswith(REPORTED_BY)
         locations.setdefault(error if is_of_monitor else f"{vote.check} {error}", []).append(vote.location)
     failures = "; ".join(
         f"{what} from {', '.join(dict.fromkeys(where))}" for what, where in locations.items()

@@ -223,8 +223,9 @@ async def _run(
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_STATUS_SUPPORT",
     )
-    rounds = ConditionRounds(settings, engine, support, projection, results, locations, problems, clock)
-    rounds.finders.append(monitors.find_conditions)
+    rounds = ConditionRounds(
+        settings, engine, support, projection, results, locations, monitors, problems, clock
+    )
     add_conditions(api, rounds.watch)
     forms = build_forms(engine, lambda: writer.site, clock)
     feed = PageFeed(folder, lambda: writer.has_page)

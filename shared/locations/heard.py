@@ -19,8 +19,8 @@ _RETRY_S = 2.0
 
 
 class HeardLocations:
-    """`is_read` says whether the topic has been read to its end, and `problem` why it cannot be read now.
-    What an earlier location of the same name has reported is left out."""
+    """Each location's last call and each monitor's alerts, without those of an earlier location of the same
+    name. `is_read` says whether the topic has been read to its end, and `problem` why it cannot be read."""
 
     def __init__(self, kafka: KafkaSettings, client_id: str) -> None:
         self._kafka, self._client_id = kafka, client_id

@@ -74,8 +74,8 @@ def add_report(
 
 
 def _is_reminder(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
-    """Whether a report only restates the state before it. Without a time, only an "up" that comes much later
-    does not: monitors remind of outages alone."""
+    """Whether a report only restates the state before it. Monitors remind only of outages, so a second "up"
+    without a time is news if it comes much later: the "down" between the two was lost."""
     earlier = [one for one in changes if report.at is None or one.at <= report.at]
     if not earlier or earlier[-1].state != report.state:
         return False
@@ -142,7 +142,7 @@ def find_missed_spans(alert: MonitorReported, added_at: int, interval_ms: int) -
     location was added, and `interval_ms` the target's interval."""
     for number, change in enumerate(alert.changes):
         before, after = alert.changes[:number][-1:], alert.changes[number + 1 : number + 2]
-        # A new location counts as up. After that many changes, the one before may have been forgotten.
+        # A new location counts as up. If the list is full, the change before its first may be forgotten.
         first = "up" if len(alert.changes) < MAX_CHANGES and change.at > added_at else None
         if change.state == (before[0].state if before else first):
             lost: ReportedState = "down" if change.state == "up" else "up"

@@ -30,7 +30,7 @@ class Assignments:
         self._assigned: defaultdict[str, dict[str, TargetConfigured]] = defaultdict(dict)
         self._versions: dict[str, int] = {}
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
-        """The recent ones, each after its offset and its time."""
+        """The offset, the time and the event of each recent trial."""
         self.undeclared: dict[str, TargetConfigured] = {}
         """The targets whose declaration is still to be published. The receiver declares them itself: an agent
         that could do so could make itself a target's only voter."""
@@ -58,7 +58,7 @@ class Assignments:
         while self._trials and self._trials[0][1] < time_ms - _TRIAL_KEPT_MS:
             self._trials.popleft()
         trial = event if event.trial else replace(event, target=TRIAL_PREFIX + event.target)
-        self._trials.append((offset, time_ms, trial))  # a new target is seen before its first slot
+        self._trials.append((offset, time_ms, trial))  # staff see a result before the first slot
         self._versions |= dict.fromkeys(event.locations, offset + 1)
         if not event.trial:
             self._unassign(offset, event.target)

@@ -42,7 +42,8 @@ _PROBLEM_KEPT_MS = 15 * MINUTE
 
 
 class Intake:
-    """Every method that takes a call returns once Kafka has it, and raises Unavailable if it does not."""
+    """Turns the locations' calls into records on Kafka. Every method that takes a call returns once Kafka has
+    it, and raises Unavailable if it does not."""
 
     def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
         self._kafka, self._clock = kafka, clock

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 
 import structlog
 from sqlalchemy import Engine
@@ -21,6 +21,7 @@ from services.status.locations.findings import find_in_locations, list_agents_co
 from services.status.locations.location_view import LocationViews
 from services.status.settings import StatusSettings
 from services.status.targets.latest_results import LatestResults
+from services.status.unconfirmed.watch import MonitorWatch
 from shared.conditions.collect import collect_conditions, drop_pending
 from shared.conditions.declarations import Finding
 from shared.conditions.watch import ConditionWatch
@@ -46,14 +47,14 @@ class ConditionRounds:
         projection: PageProjection,
         results: LatestResults,
         locations: LocationViews,
+        monitors: MonitorWatch,
         ready: Check,
         clock: Clock,
     ) -> None:
         self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
-        self._projection, self._results, self._locations, self._ready = projection, results, locations, ready
+        self._projection, self._results, self._ready = projection, results, ready
+        self._locations, self._monitors = locations, monitors
         self._heartbeat_problem = ""
-        self.finders: list[Callable[[], Awaitable[list[Finding]]]] = []
-        """Other parts of the service find their conditions with these."""
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
@@ -106,8 +107,7 @@ class ConditionRounds:
         found = [*find_in_events(self._projection.state, self._results, self._clock())]
         found += await asyncio.to_thread(find_in_alerts, self._engine, self._clock())
         found += find_in_locations(self._projection.state, self._locations, self._results, self._clock())
-        for find in self.finders:
-            found += await find()
+        found += await self._monitors.find_conditions()
         if self._heartbeat_problem:
             found.append(("heartbeat_failing", ConditionCase(detail=self._heartbeat_problem)))
         if self._settings.condition_alerts != "none" and await asyncio.to_thread(self._is_unheard):

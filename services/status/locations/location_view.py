@@ -19,7 +19,7 @@ AGENT_SILENT_MS = 5 * MINUTE
 
 
 class LocationViews:
-    """Whoever calls it must run in the projection's thread. Times are in ms."""
+    """Describes the added locations. It must be called in the projection's thread. Times are in ms."""
 
     def __init__(self, projection: PageProjection, heard: HeardLocations) -> None:
         self._projection, self.heard = projection, heard
@@ -46,7 +46,7 @@ class LocationViews:
         ]
 
     def _could_tie(self, target: TargetConfigured) -> bool:
-        # A monitor that votes only during an outage makes the number of votes even, either then or otherwise.
+        # A monitor that votes only during outages adds one vote then, so one of the two numbers is even.
         voters = len(self.steady_voters(target))
         return voters % 2 == 0 or voters < len(target.locations)
 
@@ -54,7 +54,7 @@ class LocationViews:
         """The location as a list shows it. While its calls cannot be read, it counts as silent."""
         heard = self.heard.last_call(location) or LocationHeard(location.location)
         targets = self.targets_of(location.location)
-        # The receiver passes on a call up to a minute late.
+        # This service may learn of a call up to a minute after the receiver.
         is_overdue = explain_silence(location, heard, now - MINUTE) or (
             not location.monitor and now - (heard.at or 0) > AGENT_SILENT_MS
         )

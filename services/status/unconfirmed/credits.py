@@ -51,8 +51,8 @@ def rest_on_monitors(
 
 
 def _assume_up(history: History, spans: Sequence[ReportedSpan]) -> Mapping[str, Timeline]:
-    """The timelines with the spans as up. Like the oldest of all imports, that gives way to every correction
-    and to counted requests."""
+    """The timelines with the spans as up. Each span is added as the oldest possible import, so that every
+    correction and all counted requests overrule it."""
     changed: dict[str, Timeline] = {}
     for target, start, end, _ in spans:
         if target not in changed:

@@ -16,7 +16,8 @@ from services.status.history.target_history import TargetHistory
 from shared.calendar import local_date
 
 LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
-"""By a target and the instant of its change to down: since when only monitors vote down, and which."""
+"""The outages that came to rest on monitors after they began. The key is the target and the outage's start;
+the value says since when only monitors vote down, and which ones."""
 
 
 class ReportedSpan(NamedTuple):

@@ -1,7 +1,7 @@
 """Notices outages that come to rest on monitors alone after they began.
 
-Agents may have died, or they see the target up again while a monitor's call about that was lost, and the tie
-keeps it down. No event says so, only the latest results do: so the database remembers it.
+That happens when the agents die, or when they see the target up again but the monitor's call about that was
+lost, so that a tie keeps the target down. Only the latest results show it, so the database remembers it.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ _ASKED_WITHIN_MS = 15 * MINUTE
 def judge_votes(
     target: TargetConfigured, results: Results, since: int, now: int
 ) -> tuple[int, list[str], bool]:
-    """Of a target that is down: when an agent voted so last (ms, at least `since`), the monitors that have
-    voted down for too long after that, and whether another location votes up meanwhile."""
+    """Judges the latest votes on a target that is down. Returns when an agent last voted down (ms, at least
+    `since`), the monitors that still vote down too long after that, and whether any location votes up."""
     checks = {one.check for one in target.checks if one.required} or {one.check for one in target.checks}
     votes = [(at, one) for (at, check), one in results.items() if check in checks and at in target.locations]
     failed = (one for _, one in votes if one.outcome == "down")
@@ -50,7 +50,8 @@ def judge_votes(
 
 
 class MonitorWatch:
-    """For the event loop only. Its methods raise DBAPIError."""
+    """Follows the votes on targets that are down, and finds the downtime that rests on monitors alone. It
+    must be called on the event loop. Its coroutines raise DBAPIError."""
 
     def __init__(
         self, engine: Engine, projection: PageProjection, results: LatestResults, clock: Clock

@@ -47,7 +47,8 @@ def _may_rest(credit: Credit) -> bool:
 
 
 class OutageCheck:
-    """Asks the service `status`. `problem` says why credits are held without its answer; "" if none are."""
+    """Asks the status service which credits rest on unconfirmed outages. `problem` says why credits are held
+    without its answer; it is empty if none are."""
 
     def __init__(self, engine: Engine, status: SupportClient, clock: Clock) -> None:
         self._engine, self._status, self._clock = engine, status, clock
@@ -83,7 +84,7 @@ class OutageCheck:
         ]
         try:
             answer = await asyncio.wait_for(self._status.call(CHECK_CREDITS, body=body), _TIMEOUT_S)
-        except (SupportAway, TimeoutError, ValueError) as error:  # the last for an answer of something else
+        except (SupportAway, TimeoutError, ValueError) as error:  # ValueError: another server answered
             self._is_away = True
             return [], str(error) or "status does not answer in time"
         self._is_away = False
