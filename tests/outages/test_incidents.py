@@ -48,6 +48,20 @@ def test_the_outage_is_read_whatever_else_the_row_says(text):
     assert (spans(text), notes(text)) == ([OUTAGE], [])
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"start,end,Components\n{TIMES},database",
+        f"start,end,Service name\n{TIMES},Web",
+        f"name,start,end,Components\nshop,{TIMES},database",
+        f"name,Created at,start,end,impact\nshop,2026-03-09 12:00,{TIMES},major",
+        f"target,start,resolved,impact\nshop,{TIMES},minor",
+    ],
+)
+def test_a_vendors_own_table_keeps_its_meaning_beside_a_column_that_exports_have(text):
+    assert spans(text, named=["shop"] if text.startswith("start") else []) == [OUTAGE]
+
+
 def test_an_incident_is_an_outage_of_each_of_its_components():
     text = f'name,components,created_at,resolved_at\nPower cut,"Webshop Müller, Post",{TIMES}'
     assert spans(text, named=["Post=mail"]) == [("mail", *OUTAGE[1:]), OUTAGE]

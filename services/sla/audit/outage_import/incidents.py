@@ -6,6 +6,8 @@ and up in UptimeRobot's log.
 
 from __future__ import annotations
 
+import re
+
 from msgspec.structs import replace
 
 from shared.user_input.sheets.tables import Row, Table
@@ -25,13 +27,17 @@ def lists_incidents(table: Table) -> bool:
 
 
 def find_misleading_headers(table: Table) -> list[str]:
-    """The headers to skip: `name` where it is an incident's title, as in Statuspage, and `created_at` beside
-    a `date`, which is the real start."""
+    """The headers to skip: `name` where it is an incident's title, as in Statuspage, `created_at` beside
+    a `date`, which is the real start, and the exports' columns where a table of another kind has them."""
     names, starts = table.headers.get("target", ("",)), table.headers.get("start", ())
     created = [one for one in starts if fold_text(one).startswith("created")]
+    skipped = created.copy() if "date" in table.columns else []
+    if not lists_incidents(table):
+        return skipped + [one for one in names if re.fullmatch("components|service.?name", fold_text(one))]
+    if not created and "state" not in table.columns:  # every export has one of the two
+        return [*skipped, *table.headers.get("impact", ())]
     is_statuspage = "components" in map(fold_text, names) or (created and "impact" in table.columns)
-    titles = [names[0]] if is_statuspage and fold_text(names[0]) == "name" else []
-    return titles + (created if "date" in table.columns else [])
+    return skipped + ([names[0]] if is_statuspage and fold_text(names[0]) == "name" else [])
 
 
 def convert_incident(row: Row) -> Row:
