@@ -3169,8 +3169,7 @@ components:
     LocationHeard:
       title: LocationHeard
       description: The receiver accepted a call from the location `at` this time, and the last one with results
-        or a webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless
-        a good one has followed.
+        or a webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`.
       type: object
       properties:
         type:

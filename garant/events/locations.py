@@ -45,8 +45,7 @@ class AgentCondition(Struct, frozen=True):
 
 class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The receiver accepted a call from the location `at` this time, and the last one with results or a
-    webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`, unless a good
-    one has followed."""
+    webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`."""
 
     location: Id
     at: Instant | None = None

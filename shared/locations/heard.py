@@ -8,6 +8,7 @@ import structlog
 
 from garant.events import LocationConfigured, LocationEvent, LocationHeard, MonitorReported
 from garant.events.codec import Undecodable, decode_location_event
+from garant.time import MINUTE
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.whole_topic import follow_whole_topic
 from shared.settings import KafkaSettings
@@ -44,9 +45,11 @@ class HeardLocations:
         return {alert: one for alert, one in known.items() if _time_of(one) >= location.added_at}
 
     def apply(self, event: LocationEvent) -> None:
-        """Keeps an event, unless a later one is known: the receiver applies its own before it reads them."""
+        """Keeps an event, unless a later one is known: the receiver applies its own before it reads them. A
+        call that seems far later was heard before the clock was set back."""
         if isinstance(event, LocationHeard):
-            self._calls[event.location] = max(event, self._calls.get(event.location, event), key=_time_of)
+            if not 0 < _time_of(self._calls.get(event.location, event)) - _time_of(event) < MINUTE:
+                self._calls[event.location] = event
         else:
             alerts = self._alerts.setdefault(event.location, {})
             alerts[event.alert] = max(event, alerts.get(event.alert, event), key=_time_of)

@@ -105,8 +105,9 @@ def explain_silence(location: LocationConfigured, heard: LocationHeard | None, n
     """Why a monitor's votes are unknown; None while it counts as alive."""
     if heard is None or heard.at is None:
         return NEVER_CALLED
-    limit_s = location.silent_after_s
-    return NO_SIGN_OF_LIFE if limit_s is not None and now - heard.at > limit_s * SECOND else None
+    # A call from far in the future was heard before the clock was set back.
+    limit_s, age = location.silent_after_s, now - heard.at
+    return None if limit_s is None or -10 * MINUTE < age <= limit_s * SECOND else NO_SIGN_OF_LIFE
 
 
 def vote(

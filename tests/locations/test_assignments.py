@@ -61,6 +61,15 @@ def test_only_results_that_were_asked_for_are_kept(name, check, slot, is_kept):
     assert bool(known.keep_own("paris", sent, slot)) is is_kept
 
 
+def test_an_agent_cannot_report_on_the_time_before_it_had_a_target():
+    known = assignments(location("paris"), target("shop", "rome"))
+    for offset, at in enumerate((10 * MINUTE, 30 * MINUTE), 2):  # the second only changes the target
+        known.apply(offset, at, b"shop", encode(target("shop", "rome", "paris")))
+    results = (CheckOutcome("shop", "tcp:443", "down", None, None),)
+    kept = [known.keep_own("paris", SentSlot(Instant(n * MINUTE), results), 40 * MINUTE) for n in (8, 10)]
+    assert kept == [(), results]
+
+
 def test_a_token_opens_its_own_location_until_that_is_removed():
     records = [location("paris"), location("rome_2")]
     assert assignments(*records).find_by_token(token_of("rome_2")) == records[1]

@@ -109,10 +109,10 @@ def test_a_monitor_votes_its_last_report_in_every_slot_also_after_a_restart(rece
 
     answer = receiver.as_monitor("kuma", report("SHOP", "up", now + HOUR))
     assert (answer.status, "in the future" in answer.text) == (400, True)
-    receiver.as_monitor("kuma")
-    assert "in the future" in last_heard(receiver, "kuma").problem
     receiver.as_monitor("kuma", report("SHOP", "up", wall_clock()))
-    assert last_heard(receiver, "kuma").problem is None
+    heard = last_heard(receiver, "kuma")
+    assert "in the future" in heard.problem
+    assert heard.reported_at >= heard.problem_at
     eventually(lambda: receiver.votes("kuma") == {"shop": UP, "api": DOWN})
 
     receiver.configure(location("kuma", "json", silent_after_s=1))

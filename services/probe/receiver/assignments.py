@@ -17,6 +17,8 @@ from shared.topics import LOCATION_KEY_PREFIX
 
 log = structlog.get_logger()
 
+MAX_CLOCK_ERROR_MS = MINUTE
+"""How far an agent's clock may be off."""
 _TRIAL_KEPT_MS = 2 * MINUTE
 
 
@@ -28,6 +30,8 @@ class Assignments:
         self.locations: dict[str, LocationConfigured] = {}
         self._targets: dict[str, TargetConfigured] = {}
         self._assigned: defaultdict[str, dict[str, TargetConfigured]] = defaultdict(dict)
+        self._assigned_at: dict[str, dict[str, int]] = {}
+        """For each target, since when each of its locations has had it (ms)."""
         self._versions: dict[str, int] = {}
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
         """The offset, the time and the event of each recent trial."""
@@ -61,7 +65,9 @@ class Assignments:
         self._trials.append((offset, time_ms, trial))  # staff see a result before the first slot
         self._versions |= dict.fromkeys(event.locations, offset + 1)
         if not event.trial:
+            since = self._assigned_at.get(event.target, {})
             self._unassign(offset, event.target)
+            self._assigned_at[event.target] = {one: since.get(one, time_ms) for one in event.locations}
             self._targets[event.target] = event
             for location in event.locations:
                 self._assigned[location][event.target] = event
@@ -70,6 +76,7 @@ class Assignments:
 
     def _unassign(self, offset: int, target: str) -> None:
         self.undeclared.pop(target, None)
+        self._assigned_at.pop(target, None)
         before = self._targets.pop(target, None)
         for location in before.locations if before else ():
             self._assigned[location].pop(target, None)
@@ -108,17 +115,19 @@ class Assignments:
         ]
 
     def keep_own(self, location: str, sent: SentSlot, now: int) -> tuple[CheckOutcome, ...]:
-        """Those of an agent's results that it was asked for. A time between two slots is left out, too: no
-        other location votes then, so this one could start an outage by itself."""
+        """Those of an agent's results that it was asked for. A time between two slots, or from before it had
+        the target, is left out, too: no other location votes then, so it could start an outage by itself."""
         assigned = self._assigned[location]
         has_trials = any(one.target not in assigned for one in sent.results)
         trials = {one.target: one for one in self._list_trials(location, 0, now)} if has_trials else {}
 
         def is_asked_for(result: CheckOutcome) -> bool:
-            target = assigned.get(result.target) or trials.get(result.target)
-            if target is None or (result.target in assigned and sent.slot % (target.interval_s * SECOND)):
-                return False
-            return any(one.check == result.check for one in target.checks)
+            if target := assigned.get(result.target):
+                since = min(self._assigned_at[result.target][location], now) - MAX_CLOCK_ERROR_MS
+                if sent.slot % (target.interval_s * SECOND) or sent.slot < since:
+                    return False
+            target = target or trials.get(result.target)
+            return target is not None and any(one.check == result.check for one in target.checks)
 
         return tuple(filter(is_asked_for, sent.results))
 

@@ -14,7 +14,7 @@ from garant.errors import InvalidRequest, OperatorError, Unavailable
 from garant.events import CheckOutcome, LocationConfigured, LocationHeard, MonitorReported
 from garant.time import MINUTE, SECOND, Instant, format_instant
 from services.probe.checks.check_result import SlotResults
-from services.probe.receiver.assignments import Assignments, declare_target
+from services.probe.receiver.assignments import MAX_CLOCK_ERROR_MS, Assignments, declare_target
 from services.probe.results.publisher import Publisher
 from services.probe.results.records import WaitingEvent
 from services.probe.schedule import MAX_SETBACK_MS, Schedule, SlotClock
@@ -36,9 +36,6 @@ MAX_ALERTS = 5_000
 _CLIENT = "garant-receiver"
 _KAFKA_WITHIN_S, _RETRY_S = 10.0, 2.0
 _NOTE_AGENT_EVERY_MS = 30 * SECOND
-_MAX_CLOCK_ERROR_MS = MINUTE
-_PROBLEM_KEPT_MS = 15 * MINUTE
-"""A call without reports, such as a test, ends a problem only after staff had this long to hear of it."""
 
 
 class Intake:
@@ -76,7 +73,7 @@ class Intake:
         """Notes that an agent is there, and returns what it has to probe."""
         now, name, before = Instant(self._clock()), location.location, self.heard.last_call(location)
         problem = None
-        if abs(call.clock - now) > _MAX_CLOCK_ERROR_MS:
+        if abs(call.clock - now) > MAX_CLOCK_ERROR_MS:
             side = "ahead of" if call.clock > now else "behind"
             problem = f"The agent's clock is over a minute {side} the server's. Synchronise both with NTP."
         before = before or LocationHeard(name)
@@ -108,8 +105,6 @@ class Intake:
             if reports is not None:
                 await self._add_reports(location, reports, now)
                 heard = replace(heard, reported_at=now)
-                if reports or now - (heard.problem_at or 0) > _PROBLEM_KEPT_MS:
-                    heard = replace(heard, problem=None, problem_at=None)
             await self._note(heard)
 
     async def note_refusal(self, location: LocationConfigured, problem: str) -> None:

@@ -9,11 +9,10 @@ from msgspec.structs import replace
 from garant.errors import Conflict, InvalidRequest
 from garant.events import MAX_LOCATIONS, LocationConfigured, TargetConfigured
 from garant.events.codec import encode
-from garant.time import MINUTE, Instant
+from garant.time import Instant
 from services.status.targets.checks import has_checks
 from services.status.targets.target_view import TargetViews
 from shared.locations.heard import HeardLocations
-from shared.locations.monitors import find_missed_spans
 from shared.requests.status.locations import LocationChange
 
 _MAX_EVENT_BYTES = 500_000
@@ -39,7 +38,8 @@ def apply_change(
     dismissed = {*location.dismissed, *change.dismiss}
     if heard.is_read:
         cleared = {name: at for name, at in cleared.items() if name in reported}
-        dismissed &= {span.id for one in alerts for span in find_missed_spans(one, location.added_at, MINUTE)}
+        changes = {f"{one.alert}-{each.at}" for one in alerts for each in one.changes}
+        dismissed = {one for one in dismissed if one.rpartition("-")[0] in changes}  # see `MissedSpan.id`
     if "silent_after_minutes" in given:
         location = replace(location, silent_after_s=(change.silent_after_minutes or 0) * 60 or None)
     changed = replace(

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any
 
+from msgspec.structs import replace
+
 from garant.client.status.locations import RemoteLocation, RemoteLocationDetails
 from garant.events import LocationConfigured, LocationHeard, MonitorReported, TargetConfigured
-from garant.time import MINUTE, SECOND
+from garant.time import MINUTE
 from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.locations.suggestions import suggest_corrections
@@ -16,6 +18,8 @@ from shared.locations.heard import HeardLocations
 from shared.locations.monitors import explain_silence, is_down, match_names, vote
 
 AGENT_SILENT_MS = 5 * MINUTE
+_PROBLEM_KEPT_MS = 15 * MINUTE
+"""A good report ends a problem only after this time, because it may be about another name."""
 
 
 class LocationViews:
@@ -53,7 +57,9 @@ class LocationViews:
     def describe(self, location: LocationConfigured, now: int) -> RemoteLocation:
         """The location as a list shows it. While its calls cannot be read, it counts as silent."""
         heard = self.heard.last_call(location) or LocationHeard(location.location)
-        targets = self.targets_of(location.location)
+        targets, refused_at = self.targets_of(location.location), heard.problem_at or 0
+        if (heard.reported_at or 0) > refused_at and now - refused_at > _PROBLEM_KEPT_MS:
+            heard = replace(heard, problem=None, problem_at=None)
         # This service may learn of a call up to a minute after the receiver.
         is_overdue = explain_silence(location, heard, now - MINUTE) or (
             not location.monitor and now - (heard.at or 0) > AGENT_SILENT_MS
@@ -91,11 +97,7 @@ class LocationViews:
             {**span._asdict(), "location": location.location, "target": target}
             for target, own in by_target.items()
             for span in suggest_corrections(
-                location,
-                own,
-                histories.get(target, TargetHistory()),
-                targets[target].interval_s * SECOND,
-                now,
+                location, own, targets[target], histories.get(target, TargetHistory()), now
             )
         ]
         names = [_describe_name(location, own, matched.get(name)) for name, own in by_name.items()]

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from garant.events import LocationConfigured, MonitorReported
-from garant.time import MINUTE
-from services.sla.projections.measures.timeline import TimelineState, spans_between
+from garant.events import LocationConfigured, MonitorReported, TargetConfigured
+from garant.time import MINUTE, SECOND, Instant
+from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.status.history.target_history import TargetHistory, is_corrected
 from shared.locations.monitors import LATE_MS, MissedSpan, find_missed_spans
 
@@ -19,14 +19,16 @@ _SAME_CHANGE_MS = 10 * MINUTE
 def suggest_corrections(
     location: LocationConfigured,
     alerts: Sequence[MonitorReported],
+    target: TargetConfigured,
     history: TargetHistory,
-    interval_ms: int,
     now: int,
 ) -> Iterator[MissedSpan]:
     """The spans that the `alerts` about one target have missed, and that staff have yet to decide on."""
     timeline = replace(history.timeline, through=now)  # an unchanged state is confirmed only once an hour
+    interval_ms = target.interval_s * SECOND
     for alert in alerts:
-        for span in find_missed_spans(alert, location.added_at, interval_ms):
+        counted = _date_by_history(alert, target, timeline) if len(target.locations) == 1 else alert
+        for span in find_missed_spans(counted, location.added_at, interval_ms):
             start, end = span.starts_at, span.ends_at
             if start is None:
                 call_before = max((one.received_at for one in alert.changes if one.at < end), default=0)
@@ -43,6 +45,21 @@ def suggest_corrections(
             otherwise_ms = sum(until - since for since, until, state in states if state not in agreeing)
             if otherwise_ms >= (end - start if span.starts_at is None else LATE_MS):
                 yield span
+
+
+def _date_by_history(alert: MonitorReported, target: TargetConfigured, timeline: Timeline) -> MonitorReported:
+    """The alert as if each outage had been reported only when the history begins to show it. A call that came
+    in time has no effect either while its name has no target, or while the monitor counts as silent."""
+    usual_ms, changes = LATE_MS + target.confirm_down * target.interval_s * SECOND, []
+    for one in alert.changes:
+        if one.state == "down" and one.received_at < timeline.through:
+            spans = spans_between(timeline, one.received_at, timeline.through, lambda _: 0)
+            shown_at = next((at for at, _, state in spans if state == TimelineState.DOWN), timeline.through)
+            if shown_at - one.received_at > usual_ms:
+                changes.append(replace(one, received_at=Instant(shown_at)))
+                continue
+        changes.append(one)
+    return replace(alert, changes=tuple(changes))
 
 
 def _was_down(alert: MonitorReported, start: int, end: int) -> bool:

@@ -63,9 +63,11 @@ def unconfirmed_routes(
         """Which of the credits would be smaller without unconfirmed outages, by all that is on
         `uptime.changes` now. Billing asks before it books them."""
         has_monitors, watch.asked_at = watch.has_monitors, clock()
+        if has_monitors and not credits:
+            return CreditCheck(has_monitors=True, unconfirmed=[])
         try:
             consumer.check_caught_up()
-            if credits and has_monitors:
+            if has_monitors:
                 await consumer.read_to_end(UPTIME_CHANGES)
             spans = await watch.read_spans()
             has_monitors |= bool(spans)

@@ -28,21 +28,22 @@ def rest_on_monitors(
 
     Only the corrections in `histories` count. So a total stays in doubt after its outage was corrected away,
     although the revision that takes it back has not reached billing yet."""
-    reported = {span.target for span in spans}
+    reported = {span.target: span.starts_at for span in reversed(spans)}  # the first of each target
     numbers = {one.partition for one in credits} & histories.keys()
     timelines = {number: _assume_up(histories[number], spans) for number in numbers}
     caches: dict[int, dict[Any, Any]] = {number: {} for number in numbers}
     for credit in credits:
         history = histories.get(credit.partition) or History()
         subscription = history.subscriptions.get(credit.subscription)
-        if subscription is not None and reported.isdisjoint(all_targets(subscription)):
+        if subscription is not None and reported.keys().isdisjoint(all_targets(subscription)):
             yield False
         elif subscription is None or history.position < credit.offset:
             yield True  # billing asks again, when the replica has come that far
         else:
             own = timelines[credit.partition], history.terms, caches[credit.partition]
             view = SubscriptionView(copy_credits(subscription), *own)
-            update_credits(view, min(span.starts_at for span in spans), subscription.evaluated_at)
+            since = min(reported[one] for one in all_targets(subscription) if one in reported)
+            update_credits(view, since, subscription.evaluated_at)
             earned = {
                 f"{credit.subscription}/{key.cause}/{key.name}": granted.total
                 for key, granted in granted_credits(view)

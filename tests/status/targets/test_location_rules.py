@@ -107,10 +107,12 @@ def test_votes_can_tie_where_an_even_number_can_be_cast(locations: str, can_tie:
         pytest.param([(30, "down")], [(30, "down", 30)], [], id="in time"),
         pytest.param([(30, "down")], [(10, "down", 30)], ["down 08:10-08:30"], id="late beginning"),
         pytest.param([(10.5, "down")], [(10, "down", 30)], [], id="agents saw it"),
-        pytest.param([], [(-60, "down", 0.5)], [], id="before the history"),
+        pytest.param([(0.6, "down")], [(-60, "down", 0.5)], [], id="before the history"),
         pytest.param(
             [(10, "down"), (50, "up")], [(10, "down", 10), (20, "up", 50)], ["up 08:20-08:50"], id="late end"
         ),
+        pytest.param([], [(10, "down", 10), (30, "up", 30)], ["down 08:10-08:30"], id="ended unassigned"),
+        pytest.param([(30, "down")], [(10, "down", 10)], ["down 08:10-08:30"], id="assigned while down"),
         pytest.param([], [(40, "up", 40)], ["down -08:40"], id="lost beginning"),
         pytest.param([(20, "down"), (38, "up")], [(40, "up", 40)], [], id="lost, but agents saw it"),
         pytest.param([(10, "down")], [(10, "down", 10), (15, "down", 15)], ["up -08:15"], id="lost end"),
@@ -185,6 +187,21 @@ def test_a_refused_call_and_an_outage_without_a_target_need_a_person() -> None:
     site.report((10, "down", 10), name="Mail")
     site.heard.apply(LocationHeard("quiet", minute(10), problem="it is no JSON", problem_at=minute(11)))
     assert site.conditions() == {"outage_without_target", "location_call_wrong"}
+
+
+def test_a_good_report_does_not_hide_a_refused_one_before_staff_have_heard_of_it() -> None:
+    site = Installation("quiet")
+    site.heard.apply(LocationHeard("quiet", minute(11), minute(11), "it is no JSON", minute(10)))
+    shown = [site.views.describe(site.state.locations["quiet"], minute(n)).problem for n in (12, 26)]
+    assert shown == ["it is no JSON", None]
+
+
+def test_a_call_from_when_the_clock_was_ahead_is_no_sign_of_life() -> None:
+    site = Installation("lively")
+    site.heard.apply(LocationHeard("lively", minute(600)))
+    assert site.views.describe(site.state.locations["lively"], minute(10)).state == "silent"
+    site.heard.apply(LocationHeard("lively", minute(10)))
+    assert site.views.describe(site.state.locations["lively"], minute(12)).state == "reporting"
 
 
 def test_an_agents_own_conditions_are_passed_on_but_no_text_of_its_own() -> None:

@@ -8,6 +8,7 @@ removed only on an answer that was asked for after the mark was read, so no stal
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Sequence
 
 from sqlalchemy import Connection, Engine, delete, tuple_
@@ -31,7 +32,7 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 _HAS_MONITORS = "has untrusted monitors"
 """The counter that is 1 once the status service has said so."""
 _TIMEOUT_S = 15.0
-_CHECK_EVERY_S = 10.0
+_CHECK_EVERY_S, _LONGEST_PAUSE_S = 10.0, 60.0
 _NOT_READY = "status has not caught up with Kafka, or lacks its database; see its /ready"
 
 
@@ -65,6 +66,7 @@ class OutageCheck:
     async def run(self, beat: Callable[[], None]) -> None:
         """Lifts the holds that have lost their reason, until it is cancelled."""
         while True:
+            began = time.monotonic()
             held, problem = await asyncio.to_thread(self._read_held), ""
             for start in range(0, len(held) or 1, MAX_IN_QUERY):  # it also asks to learn of the first monitor
                 beat()
@@ -72,7 +74,8 @@ class OutageCheck:
                 if cleared:
                     await asyncio.to_thread(self._lift, cleared)
             self.problem = problem if held else ""
-            await asyncio.sleep(_CHECK_EVERY_S)
+            # With thousands of held credits, the status service must not spend all its time on them.
+            await asyncio.sleep(min(_CHECK_EVERY_S + 5 * (time.monotonic() - began), _LONGEST_PAUSE_S))
 
     async def ask(self, credits: Sequence[Credit] = ()) -> tuple[list[Credit], str]:
         """Returns the revisions that rest on no unconfirmed outage; or none, and why there is no answer.
