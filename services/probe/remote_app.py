@@ -16,7 +16,7 @@ from services.probe.configuration.authorities import list_authorities
 from services.probe.configuration.configured_targets import keep_targets, read_kept_targets
 from services.probe.health import application
 from services.probe.process import AgentProcess, AgentRefused, listen, lock_home, require_location
-from services.probe.remote.assigned_targets import read_assigned_target
+from services.probe.remote.assigned_targets import read_assigned_target, read_trial
 from services.probe.remote.client import ReceiverClient
 from shared.clock import wall_clock
 from shared.conditions.watch import ConditionWatch
@@ -84,7 +84,7 @@ class _RemoteAgent(AgentProcess):
                     self._configure()
                     await keep_targets(self._kept, answer.targets)
                 for trial in answer.trials:
-                    self._start_trial(trial.target, read_assigned_target(trial, self._file))
+                    self._start_trial(trial.target, read_trial(trial, self._assigned, self._file))
             is_first = False
             await asyncio.sleep(_CHECK_IN_EVERY_S)
 

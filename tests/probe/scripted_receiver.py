@@ -11,9 +11,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 from garant.events.codec import encode
-from shared.locations.protocol import Assignment, new_token
+from shared.locations.protocol import Assignment
 
-TOKEN = new_token("basel")
+TOKEN = "basel_" + "5f" * 24
 
 
 class ScriptedReceiver(ThreadingHTTPServer):

@@ -23,7 +23,7 @@ from services.probe.checks.check_result import SlotResults
 from services.probe.configuration.agents_file import parse
 from services.probe.configuration.configured_targets import keep_targets
 from services.probe.process import AgentRefused
-from services.probe.remote.assigned_targets import read_assigned_target
+from services.probe.remote.assigned_targets import read_assigned_target, read_trial
 from services.probe.remote.client import ReceiverClient
 from services.probe.results.records import encode_record
 from shared.locations.protocol import MAX_RESULTS_AT_ONCE, Assignment, CheckIn
@@ -149,6 +149,14 @@ def test_the_file_decides_where_its_secret_goes_and_the_console_how_often():
     (check,) = target.checks
     assert (check.locate(target.host), check.headers[0].file) == (("app.example.ch", 443), "/secret")
     assert (target.interval_s, target.timeout_s(check)) == (1, 0.9)
+
+    known = [assigned("app", "https:/health", "x.example.ch")]
+    trials = (assigned("trial/1f", "https:/health", host) for host in ("x.example.ch", "y.example.ch"))
+    probed = [read_trial(one, known, file) for one in trials]
+    assert [(one.host, len(one.checks[0].headers)) for one in probed] == [
+        ("app.example.ch", 1),
+        ("y.example.ch", 0),
+    ]
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,10 @@ from functools import cache
 from importlib.metadata import version
 from io import BytesIO
 from pathlib import Path
+from threading import Lock
 from zipfile import ZIP_DEFLATED, ZipFile
 
+from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
@@ -31,12 +33,15 @@ def install_routes() -> list[Route]:
     release = f"{version('garant')}+agent"
     name, headers = f"garant-{release}-py3-none-any.whl", {"Cache-Control": "no-cache"}
     script = Path(__file__).with_name("install.sh").read_text(encoding="utf-8").replace("@WHEEL@", name)
+    building = Lock()  # Python 3.11 cannot parse in two threads at once
+
+    def send_wheel(_: Request) -> Response:
+        with building:
+            return Response(_build_wheel(release), 200, headers, "application/zip")
+
     return [
         Route(PATH_PREFIX + INSTALL_PATH, lambda _: Response(script, 200, headers, "text/plain")),
-        Route(
-            f"{PATH_PREFIX}/agent/{name}",
-            lambda _: Response(_build_wheel(release), 200, headers, "application/zip"),
-        ),
+        Route(f"{PATH_PREFIX}/agent/{name}", send_wheel),
     ]
 
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import structlog
+from msgspec.structs import replace
 
 from garant.events import TargetConfigured
 from services.probe.configuration.agents_file import Configuration, Target
@@ -30,3 +33,12 @@ def read_assigned_target(event: TargetConfigured, file: Configuration) -> Target
         for one in own.checks
     )
     return assigned.model_copy(update={"host": own.host, "checks": checks, "query": own.query})
+
+
+def read_trial(
+    trial: TargetConfigured, assigned: Iterable[TargetConfigured], file: Configuration
+) -> Target | None:
+    """A trial as the agent probes it. One that repeats an assigned target gets that target's secret headers,
+    or it would fail where the target works."""
+    same = (one.target for one in assigned if (one.host, one.checks) == (trial.host, trial.checks))
+    return read_assigned_target(replace(trial, target=next(same, trial.target)), file)

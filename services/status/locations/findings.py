@@ -39,9 +39,12 @@ def find_in_locations(
     for name, one in shown.items():
         is_overdue = one.state == "new" and one.targets and now - state.locations[name].added_at > _SETUP_MS
         if one.state == "silent" or is_overdue:
-            unmeasured = sum(not is_measured(target) for target in views.targets_of(name).values())
+            unmeasured = [each.name for each in views.targets_of(name).values() if not is_measured(each)]
             condition = "last_location_not_calling" if unmeasured else "location_not_calling"
-            yield condition, ConditionCase(subject=name, value=unmeasured)
+            yield (
+                condition,
+                ConditionCase(subject=name, value=len(unmeasured), detail=", ".join(unmeasured[:10])),
+            )
         if one.problem:  # without its text: no public process may put any into an alert
             yield "location_call_wrong", ConditionCase(subject=name)
         if count := sum(each.state == "down" and not each.target for each in one.names):

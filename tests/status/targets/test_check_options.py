@@ -129,6 +129,19 @@ def test_the_command_sets_every_option_and_the_api_loses_none(page, probed, tmp_
     assert probed()["checks"]["https:/"]["timeout_s"] == 60
 
 
+@pytest.mark.parametrize(
+    ("age_s", "shown"), [(140, ("12 ms", "up")), (141, ("no result since 09:00", "grey"))]
+)
+def test_the_last_result_of_a_dead_agent_does_not_look_current(age_s, shown):
+    at, locale = (
+        "2026-11-02T09:00:00Z",
+        Locale("en", read_translations("services.console", "templates/targets", "en")),
+    )
+    request = SimpleNamespace(locale=locale, now=parse_instant(at) + age_s * 1_000, zone="UTC")
+    found = grey_out_old(request, Finding("paris", "12 ms", "up", at), 10)
+    assert (found.text, found.tone) == shown
+
+
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_every_reason_has_words_and_advice(language):
     locale = Locale(language, read_translations("services.console", "templates/targets", language))

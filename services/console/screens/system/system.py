@@ -88,10 +88,12 @@ def show(request: StaffRequest) -> Response:
     conditions = [one for one in read() or () if one.role == Role.OPERATIONS]
     services = [_service(one.name, conditions, metrics[one.name]) for one in SERVICES]
     away = {one.name for one in services if one.state == "away"}
+    # The SLA service misses a location only while others report; a condition above says that it is silent.
+    silent = {case.subject for one in conditions if one.name.endswith("_not_calling") for case in one.cases}
     agents = [
         Agents(metric.labels["location"], int(metric.value))
         for metric in metrics["sla"]
-        if metric.name == "garant_sla_silent_targets"
+        if metric.name == "garant_sla_silent_targets" and metric.labels["location"] not in silent
     ]
     tasks, backups, setup = [*condition_tasks(request, conditions, _CASES_MOST)], None, None
     if "support" not in away:

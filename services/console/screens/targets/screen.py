@@ -9,8 +9,9 @@ from msgspec import Struct
 from garant.client import quote_path
 from garant.client.reading import takes_json
 from garant.client.status.targets import LocationResponse, ResultResponse
-from garant.time import MINUTE, parse_instant
+from garant.time import MINUTE, SECOND, parse_instant
 from services.console.screens.targets.reasons import explain_reason
+from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 from shared.locales.locale import Locale
 from shared.locations.monitors import NEVER_CALLED, NO_OUTAGE_REPORTED
@@ -70,6 +71,15 @@ def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     if advice and outcome != "down":
         advice += " " + locale.text(f"counts_{outcome}")
     return Finding(result.location, text, tone, result.at, outcome == "up", reason, label, advice)
+
+
+def grey_out_old(request: RequestContext, finding: Finding, interval_s: int | None) -> Finding:
+    """The finding, or since when there has been none: the last word of a dead agent must not look current."""
+    at = parse_instant(finding.at)
+    if interval_s is None or request.now - at <= 2 * (interval_s * SECOND + MINUTE):
+        return finding
+    text = request.locale.text("no_result_since", time=request.locale.recent(at, request.now, request.zone))
+    return Finding(finding.location, text, "grey", finding.at)
 
 
 def list_present(locations: Iterable[LocationResponse], now: int) -> list[str]:

@@ -24,7 +24,7 @@ from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment, name_choices
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.dependents import read_dependents
-from services.console.screens.targets.screen import SCREEN, address_of, describe_result
+from services.console.screens.targets.screen import SCREEN, address_of, describe_result, grey_out_old
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.task import call_if_offered
 from services.sla.audit.credit_preview import CreditPreview
@@ -50,7 +50,12 @@ def show(request: StaffRequest, target: str) -> Response:
     causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
     unconfirmed = request.start(lambda: _read_unconfirmed(request, target))
     dependents = read_dependents(request, [target]).get(target)
-    results = {(one.check, one.location): describe_result(request.locale, one) for one in details.results}
+    results = {
+        (one.check, one.location): grey_out_old(
+            request, describe_result(request.locale, one), details.interval_s
+        )
+        for one in details.results
+    }
     added = {one.location: one for one in call_if_offered(request.status, LIST_LOCATIONS) or ()}
     monitors = [one for one in details.locations if one in added and added[one].monitor]
     if request.request.headers.get("hx-target") == "now-found":  # asked every 2 s, for the results alone

@@ -9,7 +9,13 @@ from fastapi.responses import Response
 from garant.client.status.targets import GET_PROBING, LIST_TARGETS
 from services.console.pages.paging import cut_page
 from services.console.screens.targets.dependents import read_dependents
-from services.console.screens.targets.screen import SCREEN, STATES, address_of, summarize_results
+from services.console.screens.targets.screen import (
+    SCREEN,
+    STATES,
+    address_of,
+    grey_out_old,
+    summarize_results,
+)
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 
@@ -33,7 +39,13 @@ def show(request: StaffRequest, state: str = "", q: str = "", after: int = 0) ->
     return request.render(
         "list.html",
         targets=targets,
-        findings={one.target: list(summarize_results(request.locale, one.results)) for one in targets},
+        findings={
+            one.target: [
+                grey_out_old(request, each, one.interval_s)
+                for each in summarize_results(request.locale, one.results)
+            ]
+            for one in targets
+        },
         dependents=read_dependents(request, [one.target for one in targets]) if targets else {},
         views=[("", sum(counts.values())), *((one, counts.get(one, 0)) for one in STATES)],
         state=state,
