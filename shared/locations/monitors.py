@@ -150,5 +150,6 @@ def find_missed_spans(alert: MonitorReported, added_at: int, interval_ms: int) -
             yield MissedSpan(f"{alert.alert}-{change.at}-lost", lost, None, change.at)
         first_vote = (change.received_at // interval_ms + 1) * interval_ms
         ends_at = min([first_vote, *(one.at for one in after)])
-        if change.received_at - change.at >= LATE_MS and ends_at > change.at:
+        is_late = change.received_at - change.at >= LATE_MS or ends_at < change.received_at
+        if is_late and ends_at > change.at:
             yield MissedSpan(f"{alert.alert}-{change.at}-{change.state}", change.state, change.at, ends_at)

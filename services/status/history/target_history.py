@@ -178,8 +178,26 @@ def is_corrected(history: TargetHistory, start: int, end: int) -> bool:
 
 
 def staff_corrections(history: TargetHistory) -> list[DowntimeCorrected]:
-    """The corrections that people have made, without those of no length."""
-    return [each for each in history.corrections if each.starts_at < each.ends_at]
+    """The corrections that people have made, without those of no length and those that only confirm an outage
+    that a monitor has reported."""
+    made = [each for each in history.corrections if each.starts_at < each.ends_at]
+    if not history.monitors or history.timeline.counts:
+        return made
+    denials = [each for each in (*made, *history.imported) if each.state != "down"]
+    return [each for each in made if not _confirms(history, each, denials)]
+
+
+def _confirms(
+    history: TargetHistory, correction: DowntimeCorrected, denials: list[DowntimeCorrected]
+) -> bool:
+    line, start, end = history.timeline, correction.starts_at, correction.ends_at
+    after = bisect_right(line.changed_at, start)
+    until = line.changed_at[after] if after < len(line.changed_at) else line.observed_until
+    is_reported = after > 0 and line.changed_at[after - 1] in history.monitors and end <= until
+    overruled = (
+        one for one in denials if one.at <= correction.at and one.starts_at < end and start < one.ends_at
+    )
+    return correction.state == "down" and is_reported and not any(overruled)
 
 
 def is_imported(history: TargetHistory, at: int) -> bool:

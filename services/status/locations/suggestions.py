@@ -41,9 +41,13 @@ def suggest_corrections(
             if span.state == "up" and any(_was_down(one, start, end) for one in alerts if one is not alert):
                 continue
             states = spans_between(timeline, start, end, lambda _: 0)
-            agreeing = (TimelineState[span.state.upper()], TimelineState.NO_DATA)
+            agreeing = (
+                (TimelineState.UP, TimelineState.NO_DATA) if span.state == "up" else (TimelineState.DOWN,)
+            )
             otherwise_ms = sum(until - since for since, until, state in states if state not in agreeing)
-            if otherwise_ms >= (end - start if span.starts_at is None else LATE_MS):
+            # All of a short span must be missing, and it must be long enough to have changed the state.
+            least_ms = max(end - start, target.confirm_down * interval_ms)
+            if otherwise_ms >= (end - start if span.starts_at is None else min(least_ms, LATE_MS)):
                 yield span
 
 

@@ -2,6 +2,7 @@
 
 import html
 import re
+from types import SimpleNamespace
 
 import pytest
 import trustme
@@ -12,9 +13,10 @@ from cli.commands.target_options import FLAGS
 from cli.outages.prometheus_history import list_targets
 from garant.client.status.checks import OptionsResponse
 from garant.events import CheckOptions
+from garant.time import parse_instant
 from services.console.screens.targets.check_options import READERS
 from services.console.screens.targets.reasons import _REASONS
-from services.console.screens.targets.screen import describe_result
+from services.console.screens.targets.screen import Finding, describe_result, grey_out_old
 from services.probe.checks.icmp import Icmp
 from services.probe.checks.tcp import Tcp
 from services.probe.checks.web.config import Http

@@ -107,7 +107,10 @@ def test_votes_can_tie_where_an_even_number_can_be_cast(locations: str, can_tie:
         pytest.param([(30, "down")], [(30, "down", 30)], [], id="in time"),
         pytest.param([(30, "down")], [(10, "down", 30)], ["down 08:10-08:30"], id="late beginning"),
         pytest.param([(10.5, "down")], [(10, "down", 30)], [], id="agents saw it"),
-        pytest.param([(0.6, "down")], [(-60, "down", 0.5)], [], id="before the history"),
+        pytest.param([(0.6, "down")], [(-60, "down", 0.5)], ["down 07:00-08:00"], id="before the history"),
+        pytest.param([], [(10, "down", 20), (10.5, "up", 20)], ["down 08:10-08:10"], id="short and late"),
+        pytest.param([], [(10, "down", 10.7), (10.5, "up", 10.7)], ["down 08:10-08:10"], id="both at once"),
+        pytest.param([], [(10, "down", 20), (10.2, "up", 20)], [], id="too short to count"),
         pytest.param(
             [(10, "down"), (50, "up")], [(10, "down", 10), (20, "up", 50)], ["up 08:20-08:50"], id="late end"
         ),

@@ -11,7 +11,7 @@ from garant.terms import Exact
 from garant.time import DAY, HOUR, MINUTE
 from services.console.screens.credits.explanation import _list_reporters
 from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
-from services.status.history.target_history import forget_before
+from services.status.history.target_history import forget_before, staff_corrections
 from services.status.targets.latest_results import LatestResult
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
@@ -169,6 +169,17 @@ async def test_a_tie_is_urgent_and_its_time_stays_unconfirmed_after_a_restart(en
     assert ("billing_not_asking", "") in await vote(watch, 7, "up")
     watch.asked_at = at(8)
     assert await vote(watch, 8, "up") == [("outages_unconfirmed", "app")]
+
+
+def test_the_status_page_calls_a_confirmation_no_correction_unless_it_changes_something():
+    def shown(*corrections):
+        events = (corrected(at(start), at(end), to) for start, end, to in corrections)
+        page = page_of(down(1, KUMA), up(3), down(5, AGENT), up(6), *events)
+        return len(staff_corrections(page.projection.state.targets["app"]))
+
+    assert shown((1, 3, "down")) == shown((1.5, 2, "down")) == 0
+    assert shown((1, 4, "down")) == shown((1, 3, "up")) == shown((5, 6, "down")) == 1
+    assert shown((1, 2, "up"), (1, 3, "down")) == 2
 
 
 class November:

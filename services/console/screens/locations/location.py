@@ -83,7 +83,8 @@ def _save(request: RequestContext, location: str, body: dict[str, Any]) -> Respo
     if not request.form.errors:
         with request.form.sending():
             request.status.call(CHANGE_LOCATION, location, body=body)
-            return request.redirect(address_of(location), request.locale.text("location_saved"))
+            done = request.locale.text("outage_ended" if "clear" in body else "location_saved")
+            return request.redirect(address_of(location), done)
     return None
 
 

@@ -21,7 +21,7 @@ def confirm(request: StaffRequest, target: str) -> Response:
     for one in request.status.call(LIST_UNCONFIRMED_OUTAGES, target=target):
         if shown := values.get(one.starts_at):
             ends_at = min(shown, one.ends_at, key=parse_instant)
-            reason = f"Confirmed the report of {', '.join(one.monitors)}"
+            reason = request.locale.text("report_confirmed", monitors=", ".join(one.monitors))
             body = {"starts_at": one.starts_at, "ends_at": ends_at, "state": "down", "reason": reason}
             request.status.call(CORRECT_DOWNTIME, target, body=body)
             count += 1
