@@ -70,7 +70,10 @@ class Vendor:
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
     status.get("/targets")(
-        lambda: [REMOVED, *({"target": id, "name": name, "source": "api"} for id, name in TARGETS.items())]
+        lambda: [
+            REMOVED,
+            *({"target": id, "name": name, "source": "console"} for id, name in TARGETS.items()),
+        ]
     )
     with (
         support_database(kind, folder) as support,
