@@ -8,6 +8,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+import structlog
+
 from garant.client import RequestRefused
 from garant.events import AgentCondition
 from garant.time import Instant
@@ -24,6 +26,8 @@ from shared.locations.protocol import CheckIn
 from shared.runtime.stop_signal import on_stop_signal
 from shared.security.certificate_watch import watch_certificates
 from shared.service.certificates import list_common_sources
+
+log = structlog.get_logger()
 
 _CHECK_IN_EVERY_S = 2.0
 _CONDITIONS_EVERY_S = 60.0
@@ -61,6 +65,10 @@ class _RemoteAgent(AgentProcess):
         return file.model_copy(update={"allow": (*file.allow, *self._allow)})
 
     def _merge_targets(self) -> Configuration:
+        assigned = {event.target for event in self._assigned}
+        if unused := [one.target for one in self._file.targets if one.target not in assigned]:
+            advice = "give each the id that it has in the console, and assign it to this location there"
+            log.warning("targets.not_assigned", targets=unused, what_to_do=advice)
         targets = (read_assigned_target(event, self._file) for event in self._assigned)
         return self._file.model_copy(update={"targets": tuple(filter(None, targets))})
 

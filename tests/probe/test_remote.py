@@ -177,6 +177,14 @@ async def test_a_file_that_cannot_work_is_refused(receiver, tmp_path, text, mess
         await remote_app.serve_remote(ReceiverClient(receiver.url, TOKEN), tmp_path / "probes.yaml", (), 0)
 
 
+async def test_a_target_in_the_file_that_is_not_assigned_is_pointed_out(receiver, tmp_path):
+    (tmp_path / "probes.yaml").write_text(OWN_FILE)
+    with capture_logs() as logs:
+        async with running(receiver.url, tmp_path / "probes.yaml") as until:
+            await until(lambda: any(one["event"] == "receiver.answers" for one in logs))
+    assert ["app"] in [one["targets"] for one in logs if one["event"] == "targets.not_assigned"]
+
+
 async def test_a_token_that_is_refused_at_the_start_ends_the_agent(receiver):
     receiver.refusal = UNKNOWN_TOKEN
     with pytest.raises(AgentRefused, match=r"^this token is unknown; add the location again$"):

@@ -86,7 +86,8 @@ class OutageCheck:
             for one in credits
         ]
         try:
-            answer = await asyncio.wait_for(self._status.call(CHECK_CREDITS, body=body), _TIMEOUT_S)
+            async with asyncio.timeout(_TIMEOUT_S):
+                answer = await self._status.call(CHECK_CREDITS, body=body)
         except (SupportAway, TimeoutError, ValueError) as error:  # ValueError: another server answered
             self._is_away = True
             return [], str(error) or "status does not answer in time"
