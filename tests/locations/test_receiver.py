@@ -77,6 +77,9 @@ def test_an_agent_sees_and_reports_only_its_own_targets(receiver):
     for answer, status, words in refusals:
         assert (answer.status, words in answer.json()["detail"]) == (status, True), answer.text
 
+    metrics = send_request("GET", f"http://{HOST}:{receiver.port}/metrics").text
+    assert 'garant_receiver_calls_total{status="403"} 2.0' in metrics
+
     conditions = [{"name": "results_lost", "value": 3}]
     receiver.as_agent(
         "paris", "check-in", {"clock": format_instant(wall_clock() - HOUR), "conditions": conditions}

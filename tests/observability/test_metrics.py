@@ -14,6 +14,7 @@ from prometheus_client import Info
 from prometheus_client.metrics import MetricWrapperBase
 
 import services.billing.metrics
+import services.probe.receiver.routes
 import services.sla.runtime.metrics
 import services.status.metrics
 import services.status.public.health
@@ -32,6 +33,7 @@ MODULES = (
     services.support.metrics,
     services.status.metrics,
     services.status.public.health,
+    services.probe.receiver.routes,
     shared.security.certificate_watch,
 )
 EXTERNAL_LABELS = {"job", "namespace", "instance", "persistentvolumeclaim", "le"}

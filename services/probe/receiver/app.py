@@ -15,7 +15,7 @@ from starlette.types import ASGIApp
 
 from services.probe.receiver.installer import install_routes
 from services.probe.receiver.intake import Intake
-from services.probe.receiver.routes import location_routes
+from services.probe.receiver.routes import CALLS, location_routes
 from services.probe.receiver.settings import ReceiverSettings
 from shared.clock import wall_clock
 from shared.runtime.metrics import register_process_metrics
@@ -35,6 +35,7 @@ def build_app(intake: Intake) -> ASGIApp:
     """The public routes, and /live, /ready and /metrics."""
     registry = CollectorRegistry()
     register_process_metrics(registry, "receiver")
+    registry.register(CALLS)
 
     async def live(_: Request) -> Response:
         return JSONResponse({"ok": True})
@@ -52,7 +53,7 @@ def build_app(intake: Intake) -> ASGIApp:
     async def no_such_route(_request: Request, error: Exception) -> Response:
         return JSONResponse({"detail": _NO_SUCH_ROUTE}, getattr(error, "status_code", 404))
 
-    routes = [*location_routes(intake, registry), Route("/live", live), Route("/ready", ready)]
+    routes = [*location_routes(intake), Route("/live", live), Route("/ready", ready)]
     routes += [Route("/metrics", metrics), *install_routes()]
     app = Starlette(routes=routes, exception_handlers=dict.fromkeys((404, 405), no_such_route))
     app.router.redirect_slashes = False  # some monitors would follow with a GET, and so lose their report

@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from prometheus_client import CollectorRegistry, Counter
+from prometheus_client import Counter
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, Response
@@ -23,6 +23,7 @@ T = TypeVar("T")
 
 REQUESTS_A_SECOND, BURST = 20, 200
 """How often one location may call."""
+CALLS = Counter("garant_receiver_calls", "Calls, by HTTP status.", ["status"], registry=None)
 _NO_LOCATION = (
     "This token opens no location: it is incomplete or was replaced, or the location was removed. "
     "The console gives a new one under Targets, Locations."
@@ -47,10 +48,9 @@ class RateLimit:
         self._paid_until[location] = until
 
 
-def location_routes(intake: Intake, registry: CollectorRegistry) -> list[Route]:
+def location_routes(intake: Intake) -> list[Route]:
     """The routes for agents and for other monitors."""
     limit = RateLimit()
-    calls = Counter("garant_receiver_calls", "Calls, by HTTP status.", ["status"], registry=registry)
 
     def admit(request: Request, *, is_monitor: bool) -> LocationConfigured:
         if problem := intake.read_problem():  # a 401 would tell an agent that it was removed
@@ -111,7 +111,7 @@ def location_routes(intake: Intake, registry: CollectorRegistry) -> list[Route]:
                 response = JSONResponse({"detail": str(error)}, 400)
             except Unavailable:  # why is in the log: it names the broker
                 response = JSONResponse({"detail": _AWAY}, 503, {"Retry-After": "5"})
-            calls.labels(response.status_code).inc()
+            CALLS.labels(response.status_code).inc()
             return response
 
         return Route(protocol.PATH_PREFIX + path, answer, methods=methods)
