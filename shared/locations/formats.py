@@ -26,8 +26,8 @@ _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\u2028\u2029]{1,200}")
 
 
 class MonitorFormat(NamedTuple):
-    """`product` is the monitor's name, as staff and customers read it. `setup` is what staff paste into the
-    monitor, and `sign_of_life` what makes it call regularly; both have `{address}` for the location's URL."""
+    """How one kind of monitor calls. `product` is its name, as staff and customers read it. `setup` is what
+    staff paste into it, and `sign_of_life` what makes it call regularly; in both, `{address}` is the URL."""
 
     product: str
     read: Callable[[Any], Iterable[Report]]

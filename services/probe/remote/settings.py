@@ -9,7 +9,7 @@ from shared.settings import Settings
 
 
 class AgentSettings(Settings):
-    """The agent reads `token`. Only its installer reads `url` and `service`."""
+    """The variables of an agent over HTTPS. Only its installer reads `url` and `service`."""
 
     model_config = SettingsConfigDict(env_prefix="GARANT_AGENT_", extra="ignore", env_ignore_empty=True)
 

@@ -26,7 +26,7 @@ class NewLocation(RequestBody):
 
 
 class LocationChange(RequestBody):
-    """What is left out stays as it is."""
+    """A change to a location. What is left out stays as it is."""
 
     trusted: bool = False
     silent_after_minutes: _SilentAfter = None
