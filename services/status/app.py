@@ -38,12 +38,12 @@ from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer
 from services.status.history.snapshot import open_projection
 from services.status.locations.location_view import LocationViews
+from services.status.locations.receiver_marker import keep_receiver_marker
 from services.status.locations.routes import location_routes
 from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.publishing.turns import PublishingTurns
-from services.status.receiver_marker import keep_receiver_marker
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.runtime.public_process import run_public_process, wait_for_port
 from services.status.runtime.short_collections import short_collections

@@ -20,7 +20,8 @@ UNWELL = ("unreachable", "instances_unreachable", "not_ready")
 _DECLARING = ("probe", *(one.name for one in SERVICES))
 """The processes that are asked for conditions. All others are only asked whether they are ready, so that no
 public process can put text into an alert."""
-_NOT_CALLING = ("location_not_calling", "last_location_not_calling")
+NOT_CALLING = ("location_not_calling", "last_location_not_calling")
+"""The conditions that mean that an added location is silent."""
 _TIMEOUT_S = 5.0
 _AT_ONCE = 16
 
@@ -35,7 +36,7 @@ def collect_conditions(
         found = [*chain.from_iterable(threads.map(lambda one: _ask_service(*one), asked)), *known]
     findings = [(one.name, case) for one in found for case in one.cases]
     # The SLA service also misses an added location that is silent, but the status service knows more of it.
-    repeated = {("location_silent", case.subject) for name, case in findings if name in _NOT_CALLING}
+    repeated = {("location_silent", case.subject) for name, case in findings if name in NOT_CALLING}
     findings = [(name, case) for name, case in findings if (name, case.subject) not in repeated]
     return group_findings({one.name: one for one in found}, findings)
 

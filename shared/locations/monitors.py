@@ -101,6 +101,11 @@ def match_names(
     return {name: target for name, target in found if target}
 
 
+def without_monitors(added: Mapping[str, LocationConfigured], locations: Iterable[str]) -> tuple[str, ...]:
+    """Those of `locations` that run Garant's checks. `added` has the locations that staff have added."""
+    return tuple(one for one in locations if not (one in added and added[one].monitor))
+
+
 def explain_silence(location: LocationConfigured, heard: LocationHeard | None, now: int) -> str | None:
     """Why a monitor's votes are unknown; None while it counts as alive."""
     if heard is None or heard.at is None:

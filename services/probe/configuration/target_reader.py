@@ -24,9 +24,9 @@ _RETRY_S = 2.0
 
 
 class TargetReader:
-    """`targets` by id, at first those of the last run. `on_change` is called once they have been read,
-    and when they change; `on_trial` for each target that is to be tried now: a trial, and each that was added
-    or changed."""
+    """Keeps the console's `targets` up to date, by id; at first they are those of the last run. `on_change`
+    is called once they have been read, and when they change; `on_trial` for each target that is to be tried
+    now: a trial, and each that was added or changed."""
 
     def __init__(
         self,

@@ -91,10 +91,6 @@ class Assignments:
         """The targets that are assigned to a location, by id."""
         return self._assigned[location]
 
-    def has_agents(self, target: TargetConfigured) -> bool:
-        """Whether one of Garant's own agents, on Kafka or over HTTPS, probes the target."""
-        return any(not getattr(self.locations.get(name), "monitor", None) for name in target.locations)
-
     def answer_check_in(self, location: str, known_version: int | None, now: int) -> Assignment:
         """What an agent has to probe. It learns neither who added a target nor of other locations."""
         version = self._versions.get(location, 0)

@@ -173,7 +173,7 @@ class Intake:
         silence = monitors.explain_silence(location, self.heard.last_call(location), self._clock())
         for name, target in targets.items():
             if target.interval_s * SECOND == interval_ms:
-                has_agents = self.assignments.has_agents(target)
+                has_agents = bool(monitors.without_monitors(self.assignments.locations, target.locations))
                 outcome, error = monitors.vote(
                     location, product, silence, has_outage=name in down, has_agents=has_agents
                 )

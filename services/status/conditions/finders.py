@@ -14,10 +14,10 @@ from garant.time import MINUTE, SECOND
 from services.status.history.projection import ProjectionState
 from services.status.tables import alerts, webhook_calls, webhooks
 from services.status.targets.latest_results import LatestResults
-from services.status.targets.target_locations import without_monitors
 from shared.calendar import local_date
 from shared.conditions.declarations import Finding
 from shared.database import read_transaction
+from shared.locations.monitors import without_monitors
 from shared.terms.holidays import find_last_holiday, need_more_holidays
 from shared.web.support_client import SupportAway, SupportClient
 
@@ -31,9 +31,11 @@ def find_in_events(state: ProjectionState, results: LatestResults, now: int) -> 
     """Finds missing probe results and holidays that run out. It must run in the projection's thread."""
     targets = state.declared | {name: one.event for name, one in state.configured.items()}
     # Other monitors run none of Garant's checks, so their votes say nothing about the agents.
-    intervals = (one.interval_s for one in targets.values() if without_monitors(state, one.locations))
+    intervals = (
+        one.interval_s for one in targets.values() if without_monitors(state.locations, one.locations)
+    )
     if interval_s := min(intervals, default=0):
-        agents = without_monitors(state, results.locations)
+        agents = without_monitors(state.locations, results.locations)
         latest = max((results.locations[one] for one in agents), default=results.read_from)
         if now - latest > interval_s * SECOND + _RESULTS_LATE_MS:
             yield "no_probe_results", ConditionCase()

@@ -13,9 +13,8 @@ from garant.time import MINUTE
 from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.locations.suggestions import suggest_corrections
-from services.status.targets.target_locations import without_monitors
 from shared.locations.heard import HeardLocations
-from shared.locations.monitors import explain_silence, is_down, match_names, vote
+from shared.locations.monitors import explain_silence, is_down, match_names, vote, without_monitors
 
 AGENT_SILENT_MS = 5 * MINUTE
 _PROBLEM_KEPT_MS = 15 * MINUTE
@@ -41,7 +40,7 @@ class LocationViews:
     def steady_voters(self, target: TargetConfigured) -> list[str]:
         """The target's locations whose "up" counts as a vote."""
         state = self._projection.state
-        agents = without_monitors(state, target.locations)
+        agents = without_monitors(state.locations, target.locations)
         return [
             name
             for name in target.locations

@@ -31,11 +31,11 @@ from services.status.site.model import Figure
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
-from services.status.targets.target_locations import kafka_locations, without_monitors
+from services.status.targets.target_locations import kafka_locations
 from services.status.targets.target_view import TargetView, TargetViews, page_components
 from shared.calendar import local_date
 from shared.clock import Clock
-from shared.locations.monitors import MONITOR_CHECK
+from shared.locations.monitors import MONITOR_CHECK, without_monitors
 from shared.requests.status.targets import NewCorrection, NewTarget, TargetPage, TargetSettings, Trial
 from shared.targets.checks import TRIAL_PREFIX
 from shared.terms.versions import TermsVersions
@@ -72,7 +72,9 @@ def target_routes(
 
     async def configure(target: str, settings: TargetSettings) -> TargetResponse:
         _check_group(projection, settings.page_group)
-        if not settings.checks and (agents := without_monitors(projection.state, settings.locations)):
+        if not settings.checks and (
+            agents := without_monitors(projection.state.locations, settings.locations)
+        ):
             raise InvalidRequest(
                 f"checks: add one, with a host, for {agents[0]} to run; only monitors need none"
             )
@@ -211,7 +213,7 @@ def target_routes(
     async def begin_trial(new: Trial) -> TrialResponse:
         """Has each location probe something once, now. Nothing is saved; ask for the results after a
         moment. Other monitors cannot be asked, and are left out."""
-        trial, agents = secrets.token_hex(8), without_monitors(projection.state, new.locations)
+        trial, agents = secrets.token_hex(8), without_monitors(projection.state.locations, new.locations)
         if not agents:
             raise InvalidRequest("locations: only agents can try a target; choose one, or save it untried")
         if not new.checks:

@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from garant.time import MINUTE
 from services.status.history.projection import ProjectionState
 from services.status.targets.latest_results import LatestResults
-
-
-def without_monitors(state: ProjectionState, locations: Iterable[str]) -> tuple[str, ...]:
-    """The locations among `locations` that run Garant's checks."""
-    return tuple(one for one in locations if not (one in state.locations and state.locations[one].monitor))
 
 
 def kafka_locations(state: ProjectionState, results: LatestResults) -> dict[str, int]:

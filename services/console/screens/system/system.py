@@ -24,7 +24,7 @@ from services.console.screens.system.seller_page import choose_issuer, save_sell
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from services.console.staff.task import call_if_offered
-from shared.conditions.collect import SERVICES
+from shared.conditions.collect import NOT_CALLING, SERVICES
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")
@@ -89,7 +89,7 @@ def show(request: StaffRequest) -> Response:
     services = [_service(one.name, conditions, metrics[one.name]) for one in SERVICES]
     away = {one.name for one in services if one.state == "away"}
     # The SLA service misses a location only while others report; a condition above says that it is silent.
-    silent = {case.subject for one in conditions if one.name.endswith("_not_calling") for case in one.cases}
+    silent = {case.subject for one in conditions if one.name in NOT_CALLING for case in one.cases}
     agents = [
         Agents(metric.labels["location"], int(metric.value))
         for metric in metrics["sla"]
