@@ -15,6 +15,8 @@ State = Literal["up", "down", "unmeasured"]
 Term = Literal["year", "half-year", "quarter", "month"]
 """A subscription's billing period."""
 TERM_MONTHS: dict[str, int] = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
+PeriodLength = Literal["month", "quarter", "year"]
+"""The calendar period in which uptime is judged."""
 V2_TERMS = ("half-year", "quarter")
 """The billing periods that need the event `SubscriptionStartedV2`, which earlier releases reject."""
 COUNTS_WARNING = (

@@ -10,8 +10,9 @@ from functools import cache, cached_property
 from typing import Annotated, Any, Literal, NamedTuple, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
-from msgspec.structs import asdict, fields, force_setattr, replace
+from msgspec.structs import asdict, astuple, fields, force_setattr, replace
 
+from garant.choices import PeriodLength
 from garant.time import HOUR, MINUTE
 
 
@@ -131,6 +132,19 @@ class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
     tiers: Annotated[tuple[Tier, ...], Meta(max_length=100)]
 
 
+class Blocks(_WithShare, frozen=True, tag_field="rule", tag="blocks"):
+    """Each full block of so many `minutes` in the period's downtime earns a share of the fee."""
+
+    minutes: Annotated[int, Meta(ge=1, le=100_000)]
+    percent_of_fee: PercentOfFee | None = None
+    hours_of_fee: HoursOfFee | None = None
+    beyond_allowance: bool = False
+    """Whether only the downtime above what the target allows counts."""
+
+
+UptimeRule = StartedDay | Exact | Tiers | PerDay | Blocks
+
+
 class MaintenanceLimit(_Section, frozen=True):
     """So many hours of downtime in a calendar week, month, quarter or year can be excluded."""
 
@@ -171,18 +185,21 @@ class UptimeTerms(_Section, frozen=True):
     close_after_hours: Hours
     bridge_hours: Hours
     maintenance: Maintenance
-    credit: StartedDay | Exact | Tiers | PerDay
-    period: Literal["month", "quarter"] = "month"
+    credit: Annotated[UptimeRule, Since(4, StartedDay | Exact | Tiers | PerDay, was_required=True)]
+    period: Annotated[PeriodLength, Since(4, Literal["month", "quarter"])] = "month"
     min_outage_minutes: Minutes = 0
     step_minutes: Minutes = 0
     termination: Annotated[tuple[Termination, ...], Meta(max_length=10), Since(3)] = ()
     measure: Annotated[Literal["time", "requests"], Since(3)] = "time"
     whole_period: Annotated[bool, Since(3)] = False
     """Whether a period's days out of service count as up."""
+    share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
+    """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
 
     def __post_init__(self) -> None:
         if self.measure == "requests":
-            if not isinstance(self.credit, Tiers | Exact):
+            # Histories record the reason for a rejection, so it cannot name the rules that came later.
+            if not isinstance(self.credit, Tiers | Exact | Blocks):
                 raise ValueError("measure: requests needs the rule tiers or exact")
             if self.min_outage_minutes or self.step_minutes:
                 raise ValueError(
@@ -267,6 +284,21 @@ class FirstResponseTerms(_Section, frozen=True, rename={"on_premises": "on-premi
     on_premises: Allowances
 
 
+class ElapsedAllowances(Allowances, frozen=True):
+    """Allowances that run around the clock. None leaves the ordinary allowance in force."""
+
+    def __post_init__(self) -> None:
+        if any(allowance and allowance.endswith("bd") for allowance in astuple(self)):
+            raise ValueError("these times run around the clock, so give them in hours, not in business days")
+
+
+class OutOfHours(FirstResponseTerms, frozen=True):
+    """The allowances for the first response to a ticket that is received outside support hours."""
+
+    cloud: ElapsedAllowances
+    on_premises: ElapsedAllowances
+
+
 class RepeatedMisses(_Section, frozen=True):
     """So many missed first responses whose deadlines lie within so many dates."""
 
@@ -304,9 +336,10 @@ class SupportTerms(_Section, frozen=True):
     """The severities whose allowances run in elapsed time, on holidays too."""
     late_credit: Annotated[LateCredit | None, Since(3)] = None
     resolution: Annotated[FirstResponseTerms | None, Since(3)] = None
+    out_of_hours: Annotated[OutOfHours | None, Since(4)] = None
 
     def allowances(self, severity: str) -> list[str]:
-        """Every allowance that a ticket of this severity can get."""
+        """The allowances of this severity in `first_response` and `resolution`."""
         tables = filter(None, (self.first_response, self.resolution))
         found = (getattr(row, severity) for table in tables for row in (table.cloud, table.on_premises))
         return [*filter(None, found)]
@@ -376,7 +409,7 @@ class Cap(_WithShare, frozen=True):
     hours_of_fee: HoursOfFee | None = None
 
 
-Share = Tier | PerDay | LateCredit | Cap
+Share = Tier | PerDay | Blocks | LateCredit | Cap
 """Each has either `percent_of_fee` or `hours_of_fee`."""
 FeeBasis = Literal["days", "twelfth", "price"]
 

@@ -31,7 +31,7 @@ POSITION_PENDING = JournalPosition(0, 0, 0, "")
 
 
 class QuarterFigures(Struct, frozen=True, gc=False):
-    """The uptime of a calendar quarter, where the promise is about quarters."""
+    """The uptime of a calendar quarter or year that is judged as a whole."""
 
     window_ms: Duration
     excluded_ms: Duration
@@ -58,6 +58,8 @@ class MonthClosed(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, t
     """Only on the last month in service of a quarter that is judged as a whole."""
     may_terminate: bool = False
     """The period that ends with this month gives the customer the right to terminate."""
+    year: QuarterFigures | None = None
+    """Only on the last month in service of a year that is judged as a whole."""
 
 
 class CreditGranted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):

@@ -71,6 +71,8 @@ class TermsPublishedV3(TermsPublishedV2, frozen=True, tag=True, tag_field="type"
             raise ValueError(f"terms of form {self.form} need a later release of Garant")
         if type(self.terms) is not Terms:
             force_setattr(self, "terms", read_terms(self.terms, self.form))
+        elif self.form < LATEST_FORM:  # with too low a form, the SLA service would reject the event
+            force_setattr(self, "form", max(self.form, first_form(self.terms)))
         super().__post_init__()
 
 

@@ -17,7 +17,7 @@ from garant.decoding import decoded_in_threads
 from garant.terms import Since, Terms
 from garant.unicode14 import escape_unprintable
 
-LATEST_FORM = 3
+LATEST_FORM = 4
 """The highest number in a `Since` of the model."""
 
 

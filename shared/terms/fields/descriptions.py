@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, get_args
 
 from msgspec import Struct
 
 from garant import terms as model
+from garant.choices import PeriodLength
 from garant.events import TermsPublished
 from shared.terms.fields import kinds
 
@@ -139,7 +140,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "target_percent": Description(kinds.PERCENT, "the uptime commitment for a calendar {period}"),
         "credit": Description(
             kinds.RULE,
-            "the rule is started-day, exact, tiers or per-day; see `garant terms template --help`",
+            "the rule is started-day, exact, tiers, per-day or blocks; see `garant terms template --help`",
             input_name="uptime_rule",
             prefix="uptime_",
             label="credit_below",
@@ -148,10 +149,22 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "maintenance": Description(kinds.GROUP),
         "period": Description(
             kinds.CHOICE,
-            "month or quarter",
+            "month, quarter or year",
             example="quarter",
-            synonyms={"month": ("monthly", "calendar month"), "quarter": ("quarterly", "calendar quarter")},
-            words={"month": "per_month", "quarter": "per_quarter"},
+            synonyms={
+                "month": ("monthly", "calendar month"),
+                "quarter": ("quarterly", "calendar quarter"),
+                "year": ("yearly", "calendar year", "annual", "annually"),
+            },
+            words={one: f"per_{one}" for one in get_args(PeriodLength)},
+        ),
+        "share_of": Description(
+            kinds.CHOICE,
+            "period, or month: a credit's percentage is of the mean monthly fee",
+            example="month",
+            synonyms={"month": ("monthly fee",)},
+            hint="share_of_hint",
+            explanation=("percentages", lambda _: "are of the period's mean monthly fee"),
         ),
         "min_outage_minutes": Description(
             kinds.MINUTES,
@@ -260,6 +273,21 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.YES_OR_NO, "true: also in a period that met the commitment", example="true"
         ),
     },
+    model.Blocks: {
+        "minutes": Description(
+            kinds.MINUTES,
+            "each full block of so much downtime earns",
+            input_name="block_minutes",
+            label="block_minutes",
+        ),
+        "percent_of_fee": Description(
+            kinds.PERCENT, "this much of the fee", input_name="block_fee", label="credit_per_block"
+        ),
+        "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours"),
+        "beyond_allowance": Description(
+            kinds.YES_OR_NO, "true: only downtime above what the target allows counts", example="true"
+        ),
+    },
     model.Tiers: {
         "tiers": Description(
             kinds.TIERS,
@@ -328,6 +356,14 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "in business minutes (30m), hours (4h) or days (2bd), or nbd, or null",
             heading="first_response",
         ),
+        "out_of_hours": _option(
+            kinds.ALLOWANCE_TABLE,
+            "for tickets received outside support hours, around the clock; null: as usual",
+            "{cloud: &night {down: 2h, serious: 8h, moderate: null, limited: null}, on-premises: *night}",
+            prefix="out-of-hours-",
+            hint="out_of_hours_hint",
+            heading="out_of_hours",
+        ),
         "late_credit": _option(
             kinds.INLINE_GROUP,
             "the credit for each missed first response",
@@ -393,6 +429,17 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             if_null="no deadline",
             label=f"severity_{one}",
             words={None: "no_deadline"},
+        )
+        for one in model.Allowances.__struct_fields__
+    },
+    model.ElapsedAllowances: {
+        one: Description(
+            kinds.ALLOWANCE,
+            synonyms={None: ("null", "none", "as usual")},
+            if_empty="write a time like 4h, or null for the time in first_response",
+            if_null="as usual",
+            label=f"severity_{one}",
+            words={None: "as_usual"},
         )
         for one in model.Allowances.__struct_fields__
     },

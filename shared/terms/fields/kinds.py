@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from garant.terms import (
     NEXT_BUSINESS_DAY,
+    Blocks,
     Cap,
     Claim,
     Exact,
@@ -18,10 +19,10 @@ from garant.terms import (
     LateCredit,
     PerDay,
     Share,
-    StartedDay,
     Termination,
     Tier,
     Tiers,
+    UptimeRule,
 )
 from shared.user_input import terms_values as values
 from shared.user_input.numbers import read_percent, read_whole_number
@@ -87,19 +88,22 @@ def describe_allowance(allowance: str, locale: Locale) -> str:
     return f"{allowance[:-1]}\u00a0{'h' if allowance.endswith('h') else 'min'}"
 
 
-def _format_rule(rule: StartedDay | Exact | Tiers | PerDay) -> str:
+def _format_rule(rule: UptimeRule) -> str:
     match rule:
         case Tiers():
             return f"tiers: {', '.join(map(_format_tier, rule.tiers))}" if rule.tiers else "none"
         case PerDay():
             always = ", even if the commitment is met" if rule.even_if_met else ""
             return f"per-day: {format_share(rule)} of the fee, beyond {rule.longer_than_minutes} min{always}"
+        case Blocks():
+            beyond = " beyond the allowed downtime" if rule.beyond_allowance else ""
+            return f"blocks: {format_share(rule)} of the fee for each full {rule.minutes} min{beyond}"
         case Exact() if rule.times != 1:
             return f"exact, {format_decimal(rule.times)} times"
     return str(rule.__struct_config__.tag)
 
 
-def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, locale: Locale) -> str:
+def _describe_rule(rule: UptimeRule, locale: Locale) -> str:
     match rule:
         case Tiers():
             tiers = [_describe_tier(one, locale) for one in rule.tiers]
@@ -109,6 +113,9 @@ def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, locale: Locale) ->
                 "per_day_credit", fee=_describe_share(rule, locale), minutes=rule.longer_than_minutes
             )
             return f"{text}, {locale.text('even_if_met_true')}" if rule.even_if_met else text
+        case Blocks():
+            key = "block_credit_beyond" if rule.beyond_allowance else "block_credit"
+            return locale.text(key, fee=_describe_share(rule, locale), minutes=rule.minutes)
         case Exact() if rule.times != 1:
             return f"{locale.text('rule_exact')} ×\u00a0{format_decimal(rule.times)}"
     return locale.text(f"rule_{rule.__struct_config__.tag}")

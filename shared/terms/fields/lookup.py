@@ -88,7 +88,9 @@ class TermsField(Description, frozen=True, kw_only=True):
 
 def _format_parts(part: Struct) -> str:
     return ", ".join(
-        f"{field.key} ({field.format(value)})" if field.parts else f"{field.key} {field.format(value)}"
+        f"{field.key} ({field.format(value)})"
+        if field.parts
+        else f"{field.key} {(value is None and field.if_null) or field.format(value)}"
         for field, value in values_in(part)
     )
 

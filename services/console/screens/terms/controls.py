@@ -54,6 +54,8 @@ class Control(Struct, frozen=True, eq=False):
     name: str
     widget: str
     parts: dict[str, Control]
+    rule: str = ""
+    """The rule for credits that has this field, if the field is one of a rule's."""
 
     @property
     def switch(self) -> str:
@@ -116,10 +118,8 @@ class Control(Struct, frozen=True, eq=False):
     @property
     def rules(self) -> dict[str, list[Control]]:
         """The controls of each rule for credits, by its name. "none" stands for tiers without any tier."""
-        rules = {
-            str(rule.__struct_config__.tag): [self.parts[key] for key in fields_of(rule) if key in self.parts]
-            for rule in self.field.classes
-        }
+        names = (str(rule.__struct_config__.tag) for rule in self.field.classes)
+        rules = {name: _in_order(one for one in self.parts.values() if one.rule == name) for name in names}
         return rules | {"none": []} if "tiers" in rules else rules
 
     @property
@@ -203,8 +203,15 @@ def _build_control(field: TermsField, prefix: str = "") -> Control:
         ]
     inner_prefix = field.prefix if widget == "rows" else prefix + field.prefix
     parts = _join_share([_build_control(part, inner_prefix) for part in inner])
+    if widget == "rule":  # two rules that each have a share of the fee get an input each
+        parts = [
+            replace(one, rule=str(rule.__struct_config__.tag))
+            for rule in field.classes
+            for one in _join_share([_build_control(part, inner_prefix) for part in fields_of(rule).values()])
+        ]
     parts.sort(key=lambda one: bool(one.parts) or one.widget == "severities")  # single inputs are read first
-    return Control(field, prefix + field.input_name, widget, {one.field.key: one for one in parts})
+    by_key = {one.name if one.rule and one.widget == "share" else one.field.key: one for one in parts}
+    return Control(field, prefix + field.input_name, widget, by_key)
 
 
 def _join_share(parts: list[Control]) -> list[Control]:

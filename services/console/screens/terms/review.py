@@ -24,6 +24,7 @@ _SECTIONS = (
     "support",
     "support_hours",
     "first_response",
+    "out_of_hours",
     "resolution",
     "quota",
     "credit_conditions",

@@ -46,7 +46,8 @@ def find_field(form: Form, path: Sequence[str | int]) -> str:
     """The field nearest to a place in the sections of `form`, such as ("uptime", "credit", "tiers", 0)."""
     control = section = CONTROLS[str(path[0])]
     for step in path[1:]:
-        shares = {unit: one for one in control.parts.values() if one.widget == "share" for unit in one.parts}
+        chosen = (one for one in control.parts.values() if one.rule in ("", form.values.get(control.name)))
+        shares = {unit: one for one in chosen if one.widget == "share" for unit in one.parts}
         if control.widget == "rows" and isinstance(step, int):
             control = control.used_rows(form.values)[step]
         else:
@@ -96,6 +97,8 @@ def _write(control: Control, value: Any) -> dict[str, str]:
         case _ if not control.parts:
             return write_field(name, control.kind, value)
     for key, part in control.parts.items():
+        if part.rule and part.rule != value["rule"]:
+            continue
         if part.widget == "share" and any(value.get(unit) is not None for unit in part.parts):
             fields |= _write(part, value)
         elif value.get(key) is not None or part.widget == "allowance":
