@@ -10,6 +10,7 @@ from tests.oracle.random_histories import history, probe_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
 
 Event = dict[str, Any]
 
@@ -84,6 +85,11 @@ def compare_plan_support_history(seed: int) -> str | None:
 def compare_v3_history(seed: int) -> str | None:
     """How they differ on `v3_history(seed)`, with restarts or without, or None."""
     return difference(v3_history(seed), restarts=True)
+
+
+def compare_v4_history(seed: int) -> str | None:
+    """How they differ on `v4_history(seed)`, with restarts or without, or None."""
+    return difference(v4_history(seed), restarts=True)
 
 
 def difference(lines: list[dict[str, Any]], *, probed: bool = False, restarts: bool = False) -> str | None:

@@ -6,9 +6,17 @@ from fractions import Fraction
 from typing import Any
 
 from tests.oracle.clock import DAY, HOUR, month_first, next_day, next_month, parse, show
-from tests.oracle.fees import daily_rate, fee_of, rounded, share
+from tests.oracle.fees import daily_rate, fee_of, repeated, rounded, share
 from tests.oracle.history import History, starts_on, terms_of, window
-from tests.oracle.periods import Period, days_with_targets, first_day, month_terms, period_of
+from tests.oracle.periods import (
+    Period,
+    days_with_targets,
+    first_day,
+    month_terms,
+    months_in_service,
+    period_named,
+    period_of,
+)
 from tests.oracle.support import ResponsePlan
 from tests.oracle.support_hours import MINUTE
 from tests.oracle.terms import Terms
@@ -125,11 +133,11 @@ class SubscriptionView:
         if period.months > 1:
             figures["met"] = None
             if self.is_judged_with(period, first):
-                figures["quarter"] = self._figures(period, terms)
+                figures[period.kind] = self._figures(period, terms)
         return figures
 
     def is_judged_with(self, period: Period, first: date) -> bool:
-        """A quarter is judged with the last of its months that has a window."""
+        """A quarter or a year is judged with the last of its months that has a window."""
         if period.months == 1:
             return True
         days = days_with_targets(self.history, self.subscription, period)
@@ -159,7 +167,7 @@ class SubscriptionView:
         if figures["window_ms"] and uptime.get("whole_period"):
             opens, ends = window(self.history, self.subscription)
             if out_of_service := time([(LONG_AGO, opens), (ends or FAR_AHEAD, FAR_AHEAD)]):
-                self.history.reached.add("whole period")
+                self.history.reached |= {"whole period", f"whole {period.kind}"}
                 figures["window_ms"] += out_of_service
         if uptime is not None and (measured := _measured(figures, uptime)) > 0:
             reached = Fraction(measured - figures["down_ms"], measured)
@@ -210,9 +218,7 @@ class SubscriptionView:
             return self._terms_at(parse(name)), parse(name)
         if cause == "response":
             return self.history.tickets[name].terms, ResponsePlan(self.history.tickets[name]).due
-        year, part = name.split("-")
-        month, months = (3 * int(part[1]) - 2, 3) if part.startswith("Q") else (int(part), 1)
-        period = Period(date(int(year), month, 1), months)
+        period = period_named(name)
         first = month_first(first_day(self.history, self.subscription, period))
         return month_terms(self.history, self.subscription, first), self._last_instant(period)
 
@@ -239,10 +245,38 @@ class SubscriptionView:
                 return Fraction(0)
             tier = min(tiers, key=lambda one: Fraction(one["below_percent"]))
             return share(tier, self._fee(period, terms), first_rate)
+        if rule["rule"] == "blocks":
+            blocks = self._full_blocks(period, terms, _length(counted))
+            return repeated(share(rule, self._fee(period, terms), first_rate), blocks)
         return -(-_length(counted) // DAY) * first_rate
 
+    def _full_blocks(self, period: Period, terms: Terms, counted_ms: int) -> int:
+        """Long outages are not in `counted_ms`, but they are the first to use up what the target allows."""
+        uptime, figures = terms.body["uptime"], self._figures(period, terms)
+        rule, paid = uptime["credit"], Fraction(counted_ms)
+        if rule.get("beyond_allowance"):
+            allowed = _measured(figures, uptime) * (1 - Fraction(uptime["target_percent"]) / 100)
+            paid = min(paid, figures["down_ms"] - allowed)
+        if blocks := paid // (rule["minutes"] * MINUTE):
+            case = "blocks beyond the allowance" if rule.get("beyond_allowance") else "blocks"
+            self.history.reached |= {case, f"blocks by {uptime.get('measure', 'time')}"}
+            if counted_ms < figures["down_ms"]:
+                self.history.reached.add(f"{case} beside a long outage")
+        return blocks
+
     def _fee(self, period: Period, terms: Terms) -> Fraction:
-        return fee_of(self.history, self.subscription, period.days(), terms.fee_basis)
+        """What a percentage in `uptime.credit` is of."""
+        fee, uptime = (
+            fee_of(self.history, self.subscription, period.days(), terms.fee_basis),
+            terms.body["uptime"],
+        )
+        if uptime.get("share_of") != "month":
+            return fee
+        months = months_in_service(self.history, self.subscription, period)
+        rules = uptime["credit"].get("tiers", [uptime["credit"]])
+        if fee and months > 1 and all("percent_of_fee" in one for one in rules):
+            self.history.reached.add(f"mean fee of a {'partial ' * (months < period.months)}{period.kind}")
+        return fee / months
 
     def _rate(self, day: date) -> Fraction:
         return daily_rate(self.history, self.subscription, day)

@@ -48,6 +48,11 @@ def share(rule: Body, fee: Fraction, rate: Fraction) -> Fraction:
     return Fraction(rule["percent_of_fee"]) * fee / 100
 
 
+def repeated(each: Fraction, times: int) -> Fraction:
+    """A share so many times, but no more often than fits into the highest price, and at least once."""
+    return each and each * min(times, max(10**12 // each, 1))
+
+
 def rounded(exact: Fraction) -> int:
     """Hundredths, half up."""
     return int((exact * 100 + Fraction(1, 2)) // 1) if exact else 0

@@ -4,7 +4,7 @@ from datetime import date
 
 from tests.oracle.clock import HOUR, month_first, next_month
 from tests.oracle.credits import Credit
-from tests.oracle.fees import daily_rate, fee_of, rounded, share
+from tests.oracle.fees import daily_rate, fee_of, repeated, rounded, share
 from tests.oracle.history import History, Ticket, starts_on, window
 from tests.oracle.periods import Period, month_terms
 from tests.oracle.resolution import closed_at
@@ -55,9 +55,11 @@ def late_credits(history: History, subscription: str, now: int, missed: set[str]
         days = Period(month_first(day), 1).days()
         fee = fee_of(history, subscription, days, terms.fee_basis)
         each = share(rule, fee, daily_rate(history, subscription, day))
-        total = rounded(each and each * min(times, max(10**12 // each, 1)))
+        total = rounded(repeated(each, times))
         if total and plan.due < horizon:
             history.reached |= {f"late credit {kind}", "answered" if horizon == NO_DEADLINE else "unanswered"}
+            if kind == "every" and plan.is_out_of_hours:
+                history.reached.add("late credit out of hours")
             credits[f"{subscription}/response/{name}"] = Credit(total, terms, days[-1], plan.due)
     return credits
 

@@ -1,24 +1,30 @@
-"""The months and quarters for which uptime is promised: their terms, their dates, and when they close."""
+"""The months, quarters and years for which uptime is promised: their terms and dates, and when they close."""
 
 from dataclasses import dataclass
 from datetime import date
 
-from tests.oracle.clock import HOUR, dates, later, month_first, next_month, quarter_first
+from tests.oracle.clock import HOUR, dates, later, month_first, next_month
 from tests.oracle.history import History, active, in_force, starts_on, terms_of
 from tests.oracle.terms import Terms
+
+LENGTHS = {"year": 12, "quarter": 3, "month": 1}  # in months, the longest first
 
 
 @dataclass(frozen=True)
 class Period:
-    """A calendar month or quarter."""
+    """A calendar month, quarter or year."""
 
     first: date
     months: int
 
     @property
+    def kind(self) -> str:
+        return next(kind for kind, months in LENGTHS.items() if months == self.months)
+
+    @property
     def name(self) -> str:
-        is_month = self.months == 1
-        return f"{self.first:%Y-%m}" if is_month else f"{self.first.year}-Q{(self.first.month + 2) // 3}"
+        quarter = (self.first.month + 2) // 3
+        return self.first.strftime({"year": "%Y", "quarter": f"%Y-Q{quarter}", "month": "%Y-%m"}[self.kind])
 
     @property
     def after(self) -> date:
@@ -26,6 +32,13 @@ class Period:
 
     def days(self) -> list[date]:
         return dates(self.first, self.after)
+
+
+def period_named(name: str) -> Period:
+    """The period `2027`, `2027-Q2` or `2027-04`."""
+    year = int(name[:4])
+    periods = (Period(date(year, 1 + n, 1), size) for size in LENGTHS.values() for n in range(0, 12, size))
+    return next(period for period in periods if period.name == name)
 
 
 def first_day(history: History, subscription: str, period: Period) -> date:
@@ -37,6 +50,11 @@ def days_in_service(history: History, subscription: str, period: Period) -> list
     return [day for day in period.days() if active(history, subscription, day)]
 
 
+def months_in_service(history: History, subscription: str, period: Period) -> int:
+    """How many of the period's calendar months have a day in service."""
+    return len({month_first(day) for day in days_in_service(history, subscription, period)})
+
+
 def days_with_targets(history: History, subscription: str, period: Period) -> list[date]:
     """The dates of the period's window."""
     days = days_in_service(history, subscription, period)
@@ -44,10 +62,13 @@ def days_with_targets(history: History, subscription: str, period: Period) -> li
 
 
 def period_of(history: History, subscription: str, first: date) -> Period:
-    """What a month is judged in: its quarter if the terms of that quarter's first day in service say so."""
-    quarter = Period(quarter_first(first), 3)
-    uptime = terms_of(history, subscription, first_day(history, subscription, quarter)).body["uptime"]
-    return quarter if uptime is not None and uptime.get("period") == "quarter" else Period(first, 1)
+    """A month is judged in the longest period that the terms of that period's first day in service name."""
+    for kind, months in LENGTHS.items():
+        period = Period(later(first, -((first.month - 1) % months)), months)
+        uptime = terms_of(history, subscription, first_day(history, subscription, period)).body["uptime"]
+        if uptime is not None and uptime.get("period") == kind:
+            return period
+    return Period(first, 1)
 
 
 def month_terms(history: History, subscription: str, first: date) -> Terms:

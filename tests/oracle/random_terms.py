@@ -1,4 +1,4 @@
-"""Random terms with any zone, plans, and every other field that only TermsPublishedV2 or V3 has."""
+"""Random terms with any zone, plans, and every other field of the second to the fourth form."""
 
 from collections.abc import Callable
 from datetime import date
@@ -6,6 +6,7 @@ from random import Random
 from typing import Any
 
 from tests.oracle.clock import ZURICH
+from tests.oracle.periods import LENGTHS
 from tests.oracle.random_histories import EDGES
 from tests.oracle.random_support_histories import ALLOWANCES, DAY_HOURS, DEPLOYMENTS, WEEKS
 from tests.oracle.support import SEVERITIES
@@ -36,6 +37,7 @@ IN_MINUTES = (
     {"down": "30m", "serious": "4h", "moderate": "1bd", "limited": "2bd"},
     {"down": "8h", "serious": "1m", "moderate": "0m", "limited": "2h"},
 )
+OUT_OF_HOURS = (None, None, "0m", "30m", "90m", "4h", "12h", "72h")
 
 
 def random_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
@@ -74,6 +76,23 @@ def random_v3_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
                 sections[name] |= make(sections[name])
         if ({**body, **sections}["uptime"] or {}).get("measure") == "requests":
             sections["outage"] = None
+    return body
+
+
+def random_v4_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
+    """Valid terms of form 4. The plans `by month`, `by quarter` and `by year` change only the period."""
+    body = random_v3_terms(rng, zone, day)
+    for sections in (body, *body.get("plans", {}).values()):
+        if sections.get("uptime"):
+            sections["uptime"] |= _v4_uptime(rng)
+        if sections.get("support") and rng.random() < 0.8:
+            sections["support"]["out_of_hours"] = {
+                deployment: {name: rng.choice(OUT_OF_HOURS) for name in SEVERITIES}
+                for deployment in DEPLOYMENTS
+            }
+    if body["uptime"]:
+        for period in LENGTHS:
+            body.setdefault("plans", {})[f"by {period}"] = {"uptime": {**body["uptime"], "period": period}}
     return body
 
 
@@ -204,6 +223,16 @@ def _v3_support(rng: Random, support: Body) -> Body:
     late = _share(rng) | rng.choice(({}, {"every_minutes": rng.choice((1, 60, 600))}, {"after": after}))
     fields = _some_of(rng, first_response=(table(),), resolution=(table("8h", "40h"),))
     return {**fields, "late_credit": late} if rng.random() < 0.8 else fields
+
+
+def _v4_uptime(rng: Random) -> Body:
+    fields: Body = {"period": rng.choice(("year", "year", "year", "quarter", "quarter", "month"))}
+    if rng.random() < 0.6:
+        fields["share_of"] = rng.choice(("month", "month", "month", "period"))
+    if rng.random() < 0.5:
+        rule = {"rule": "blocks", "minutes": rng.choice((1, 5, 30, 30, 60, 1440)), **_share(rng)}
+        fields["credit"] = rule | _some_of(rng, beyond_allowance=(True,))
+    return fields
 
 
 def _v3_credits(rng: Random) -> Body:

@@ -30,6 +30,12 @@ def v3_history(seed: int) -> list[Line]:
     # The model's time grows with the square of a history's length, so nothing happens years away.
     builder.turning_points = [at for at in builder.turning_points if at < builder.end]
     _terms(builder)
+    add_outages_counts_and_tickets(builder)
+    return lines_soon_after(builder)
+
+
+def add_outages_counts_and_tickets(builder: HistoryBuilder) -> None:
+    rng = builder.rng
     add_plans_and_outages(builder)
     starts = [event for _, event in builder.recorded if event["type"] in START_EVENTS]
     for start in starts:
@@ -45,7 +51,13 @@ def v3_history(seed: int) -> list[Line]:
         known = next(at for at, event in builder.recorded if event is start)
         received = max(builder.instant(), known, builder.day_start(date.fromisoformat(start["starts_on"])))
         for number in range(rng.choice((1, 2, 4))):
-            _ticket(builder, start, f"R-{number}/{burst}", received + rng.choice((0, 0, HOUR, DAY, 2 * DAY)))
+            add_ticket(
+                builder, start, f"R-{number}/{burst}", received + rng.choice((0, 0, HOUR, DAY, 2 * DAY))
+            )
+
+
+def lines_soon_after(builder: HistoryBuilder) -> list[Line]:
+    """All lines, of which none but the last is recorded more than 45 days after the history's months."""
     builder.recorded = [(min(at, builder.end + 45 * DAY), event) for at, event in builder.recorded]
     return builder.lines(ALL_LINES)
 
@@ -63,7 +75,7 @@ def _terms(builder: HistoryBuilder) -> None:
         builder.record(at, type=f"TermsPublishedV{form}", **about)
 
 
-def _so_far(builder: HistoryBuilder) -> History:
+def history_so_far(builder: HistoryBuilder) -> History:
     history = History()
     for at, event in sorted(builder.recorded, key=lambda one: one[0]):
         if is_valid(history, event, at):
@@ -74,7 +86,7 @@ def _so_far(builder: HistoryBuilder) -> History:
 def _outage_at_a_window(builder: HistoryBuilder, start: Event) -> None:
     """An outage that ends in or beside a standing window, while each target is observed at its own pace."""
     rng, month = builder.rng, builder.month()
-    uptime = month_terms(_so_far(builder), start["subscription"], month).body["uptime"]
+    uptime = month_terms(history_so_far(builder), start["subscription"], month).body["uptime"]
     if not uptime or not (windows := standing_windows(uptime["maintenance"], builder.zone, month)):
         return
     (opens, closes), target = rng.choice(windows), rng.choice(builder.targets)
@@ -103,13 +115,13 @@ def _counts(builder: HistoryBuilder) -> None:
         since += rng.choice((0, length // 3, length))
 
 
-def _ticket(builder: HistoryBuilder, start: Event, ticket: str, received: int) -> None:
+def add_ticket(builder: HistoryBuilder, start: Event, ticket: str, received: int) -> None:
     """A ticket whose events lie around its deadlines, and are recorded in any order."""
     rng, ids = builder.rng, {"account": start["account"], "ticket": ticket}
     opened = received + rng.choice((0, 0, 0, 2000, HOUR, 40 * DAY))
     about = {"subscription": start["subscription"], "severity": rng.choice(SEVERITIES), "kind": "account"}
     builder.record(opened, type="TicketOpened", **ids, **about, received_at=show(received))
-    history = _so_far(builder)
+    history = history_so_far(builder)
     planned = plan_events(history.tickets[ticket]) + plan_resolution(history.tickets[ticket])
     near = [received, *(parse(one.event["due_at"]) for one in planned if "due_at" in one.event)]
     story = [kind for kind in rng.choice(TICKET_STORIES) if rng.random() < 0.85]

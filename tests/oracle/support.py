@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from tests.oracle.clock import later, next_day, parse, show
 from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on, terms_of
-from tests.oracle.support_hours import MINUTE, OpenMinutes, hours_of_terms
+from tests.oracle.support_hours import ELAPSED_TIME, MINUTE, OpenMinutes, hours_of_terms
 
 HOUR_MINUTES = 60
 NO_DEADLINE = 10**15
@@ -66,7 +66,8 @@ class ResponsePlan:
         self.received = parse(opened["received_at"])
         self.severity = opened["severity"]
         self.due, self.at_risk = self._due_and_at_risk(self.received)
-        self.support_hours = hours_of_terms(body, self.severity)  # those that gave the due
+        self.reached: set[str] = set()  # as in History
+        self._keep_clock(self.received, "received")
         self.planned_risks: set[int] = set()  # each due instant that has a ResponseAtRisk
         self.missed = self.withdrawn = False
         self.response_at: int | None = None  # the earliest response
@@ -77,16 +78,39 @@ class ResponsePlan:
             self._apply(at, event)
         self._pass_time(until=None)
 
+    def _table_and_clock(self, since: int) -> tuple[str, OpenMinutes]:
+        """The table with the allowance of a wait that begins at `since`, and the hours in which it runs."""
+        table = self.body["support"].get("out_of_hours") if self.table == "first_response" else None
+        if (
+            table
+            and table[self.ticket.deployment][self.severity]
+            and not hours_of_terms(self.body).is_open(since)
+        ):
+            return "out_of_hours", ELAPSED_TIME
+        return self.table, hours_of_terms(self.body, self.severity)
+
+    def _keep_clock(self, since: int, cause: str) -> None:
+        """Lateness runs on the clock of the wait that gave the due."""
+        table, self.support_hours = self._table_and_clock(since)
+        self.is_out_of_hours = table == "out_of_hours"
+        if self.is_out_of_hours:
+            support = self.body["support"]
+            self.reached.add(f"{cause} out of hours")
+            if self.severity in support.get("always_open", []):
+                self.reached.add("always open out of hours")
+            if hours_of_terms({**self.body, "support": {**support, "holidays": []}}).is_open(since):
+                self.reached.add("holiday out of hours")
+
     def _due_and_at_risk(self, since: int) -> tuple[int, int]:
         percent = Fraction(self.body["support"]["at_risk_percent"])
-        hours = hours_of_terms(self.body, self.severity)
-        text = self.body["support"][self.table][self.ticket.deployment][self.severity]
+        table, hours = self._table_and_clock(since)
+        text = self.body["support"][table][self.ticket.deployment][self.severity]
         if text is None:
             return NO_DEADLINE, NO_DEADLINE
         if text == "nbd":
             length = hours.between(since, hours.next_closing(since))
         else:
-            length = allowance(self.body, self.ticket.deployment, self.severity, self.table)
+            length = allowance(self.body, self.ticket.deployment, self.severity, table)
         return _instants(hours, since, length, percent)
 
     def _plan(self, due: int, kind: str, immediate: bool = True, **more: Any) -> None:
@@ -115,10 +139,11 @@ class ResponsePlan:
             raised = SEVERITIES.index(event["severity"]) > SEVERITIES.index(self.severity)
             self.severity, at = event["severity"], parse(event["at"])
             if not self._is_settled() and at <= self.due:
-                new = self._due_and_at_risk(at if raised else self.received)
+                since = at if raised else self.received
+                new = self._due_and_at_risk(since)
                 if (new[0] < self.due) if raised else (new[0] > self.due):
                     self.due, self.at_risk = new
-                    self.support_hours = hours_of_terms(self.body, self.severity)
+                    self._keep_clock(since, "raised" if raised else "lowered")
                     if self.due == NO_DEADLINE:
                         self.revision += 1
                         self._plan(now, "DeadlineLifted", revision=self.revision, deadline=self.name.lower())

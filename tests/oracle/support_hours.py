@@ -139,6 +139,9 @@ class OpenMinutes:
             left -= end - start
         raise AssertionError("stretches go on for ever")
 
+    def is_open(self, instant: int) -> bool:
+        return self.between(instant, instant + 1) > 0
+
     def next_closing(self, since: int) -> int:
         """The closing time of the first open date after the date of `since`."""
         opens, _ = next(self.stretches(day_start(next_day(local_date(since, self.zone)), self.zone)))
@@ -154,6 +157,9 @@ class OpenMinutes:
         return total
 
 
+ELAPSED_TIME = OpenMinutes("UTC", {day: [["00:00", "24:00"]] for day in DAYS}, [])
+
+
 @cache
 def _cached_hours(arguments: str) -> OpenMinutes:
     return OpenMinutes(*json.loads(arguments))
@@ -163,6 +169,6 @@ def hours_of_terms(body: dict[str, Any], severity: str | None = None) -> OpenMin
     """The support hours of a version of the terms; all hours for a severity that is always open."""
     support = body["support"]
     if severity in support.get("always_open", []):
-        return _cached_hours(json.dumps(["UTC", {day: [["00:00", "24:00"]] for day in DAYS}, []]))
+        return ELAPSED_TIME
     zone = support.get("zone") or body["zone"]
     return _cached_hours(json.dumps([zone, support["week"], support["holidays"]]))

@@ -63,7 +63,19 @@ def read_terms(event: dict[str, Any]) -> Body | None:
     if not set(BUILT_IN_TERMS) <= set(body) <= {*BUILT_IN_TERMS, "credits", "plans"}:
         return None
     of_plans = [{**body, **sections} for sections in body.get("plans", {}).values()]
+    if event.get("form", 3) < 4 and any(map(_needs_fourth_form, [body, *of_plans])):
+        return None
     return body if is_zone(body["zone"]) and all(map(_holds_together, [body, *of_plans])) else None
+
+
+def _needs_fourth_form(body: Body) -> bool:
+    uptime = body["uptime"] or {}
+    return (
+        uptime.get("credit", {}).get("rule") == "blocks"
+        or uptime.get("period") == "year"
+        or "share_of" in uptime
+        or "out_of_hours" in (body["support"] or {})
+    )
 
 
 def _read_first_form(body: Body) -> Body | None:
@@ -71,7 +83,7 @@ def _read_first_form(body: Body) -> Body | None:
     if not _complete(BUILT_IN_TERMS, body) or body["zone"] != ZURICH:
         return None
     known, rule = _only(BUILT_IN_TERMS, body), body["uptime"]["credit"]
-    if rule["rule"] == "per-day":
+    if rule["rule"] in ("per-day", "blocks"):
         return None
     if rule["rule"] == "tiers":
         if not all("percent_of_fee" in tier for tier in rule["tiers"]):
@@ -95,10 +107,12 @@ def _holds_together(body: Body) -> bool:
         return True
     rows = [*support["first_response"].values(), *(support.get("resolution") or {}).values()]
     always_open = support.get("always_open", [])
+    out_of_hours = [text for row in (support.get("out_of_hours") or {}).values() for text in row.values()]
     return (
         (any(support["week"].values()) or len(set(always_open)) == 4)
         and (support.get("zone") is None or is_zone(support["zone"]))
         and not any((row[severity] or "").endswith("bd") for row in rows for severity in always_open)
+        and not any((text or "").endswith("bd") for text in out_of_hours)
     )
 
 
