@@ -160,6 +160,28 @@ def test_the_third_form_refuses_what_it_could_not_keep(path, value, reason):
         decode_event(record(TermsPublishedV3, set_at(path, value)))
 
 
+@pytest.mark.parametrize(
+    ("path", "value", "reason"),
+    [
+        ("uptime.period", "year", "Invalid enum value 'year' - at `$.terms.uptime.period`"),
+        ("uptime.share_of", "month", "Object contains unknown field `share_of` - at `$.terms.uptime`"),
+        (
+            "uptime.credit",
+            {"rule": "blocks", "minutes": 30, "percent_of_fee": "5"},
+            "Invalid value 'blocks' - at `$.terms.uptime.credit.rule`",
+        ),
+        ("support.out_of_hours", None, "Object contains unknown field `out_of_hours` - at `$.terms.support`"),
+    ],
+)
+def test_the_third_form_refuses_the_fourth_in_the_words_that_histories_have(path, value, reason):
+    event = json.loads(record(TermsPublishedV3, set_at(path, value)))
+    for form in ({}, {"form": 3}):
+        with pytest.raises(Undecodable) as refusal:
+            decode_event(json.dumps(event | form).encode())
+        assert str(refusal.value) == reason
+    assert decode_event(json.dumps(event | {"form": 4}).encode()).form == 4
+
+
 def test_a_later_form_is_refused():
     with pytest.raises(ValueError, match="need a later release"):
         TermsPublishedV3("v", DAY, False, BUILT_IN, form=LATEST_FORM + 1)
