@@ -15,7 +15,6 @@ from garant.client import STATUS, RequestRefused
 from garant.client.status.terms import CHECK_SUBSCRIPTIONS
 from garant.errors import OperatorError
 from garant.events import AnyTermsPublished, TermsPublished, TermsPublishedV2
-from garant.events.terms_forms import LATEST_FORM
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.traps import find_traps
@@ -34,8 +33,6 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
         return None
     if fields.get("type") not in _TYPES:
         return None
-    if fields.get("form") in range(LATEST_FORM + 1):  # the terms decide it, like the type
-        del fields["form"]
     draft = read_draft(fields)
     if earlier and draft.terms.zone != (zone := earlier[0].terms.zone):
         reason = f"an earlier line has {zone}, and all terms have the same time zone"

@@ -196,6 +196,11 @@ class UptimeTerms(_Section, frozen=True):
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
     """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
 
+    @property
+    def fee_period(self) -> PeriodLength:
+        """The length of time whose fee the percentages of `credit` are a share of."""
+        return "month" if self.share_of == "month" else self.period
+
     def __post_init__(self) -> None:
         if self.measure == "requests":
             # Histories record the reason for a rejection, so it cannot name the rules that came later.
@@ -337,6 +342,11 @@ class SupportTerms(_Section, frozen=True):
     late_credit: Annotated[LateCredit | None, Since(3)] = None
     resolution: Annotated[FirstResponseTerms | None, Since(3)] = None
     out_of_hours: Annotated[OutOfHours | None, Since(4)] = None
+
+    @property
+    def uses_hours(self) -> bool:
+        """Whether any deadline depends on the support hours and holidays."""
+        return self.out_of_hours is not None or set(self.always_open) != set(Allowances.__struct_fields__)
 
     def allowances(self, severity: str) -> list[str]:
         """The allowances of this severity in `first_response` and `resolution`."""

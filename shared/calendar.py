@@ -11,8 +11,10 @@ from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from functools import cache, lru_cache
 from importlib import import_module, resources
+from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
+from garant.choices import TERM_MONTHS, PeriodLength
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from garant.unicode14 import quote
 
@@ -100,15 +102,38 @@ def month_of(day: date) -> date:
     return day.replace(day=1)
 
 
+class CalendarPeriod(NamedTuple):
+    """A calendar month, quarter or year."""
+
+    first: date
+    length: PeriodLength
+
+    @property
+    def end(self) -> date:
+        """The first date after the period."""
+        return add_months(self.first, TERM_MONTHS[self.length])
+
+    @property
+    def months(self) -> list[date]:
+        return [add_months(self.first, count) for count in range(TERM_MONTHS[self.length])]
+
+    @property
+    def name(self) -> str:
+        """How events and ids write the period: "2026-11", "2026-Q4" or "2026"."""
+        year, month = f"{self.first.year:04d}", self.first.month
+        endings = {"month": f"-{month:02d}", "quarter": f"-Q{(month + 2) // 3}", "year": ""}
+        return year + endings[self.length]
+
+
 @lru_cache(maxsize=65_536)
+def period_containing(day: date, length: PeriodLength) -> CalendarPeriod:
+    """The calendar month, quarter or year that contains `day`."""
+    return CalendarPeriod(date(day.year, day.month - (day.month - 1) % TERM_MONTHS[length], 1), length)
+
+
 def quarter_of(day: date) -> date:
     """The first date of the calendar quarter that contains `day`."""
-    return date(day.year, day.month - (day.month - 1) % 3, 1)
-
-
-def quarter_name(month: date) -> str:
-    """How the quarter that contains `month` is written: "2026-Q4"."""
-    return f"{month.year:04d}-Q{(month.month + 2) // 3}"
+    return period_containing(day, "quarter").first
 
 
 @lru_cache(maxsize=65_536)

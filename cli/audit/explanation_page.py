@@ -24,7 +24,7 @@ from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared.locales.durations import format_duration
 from shared.locations.monitors import MONITOR_CHECK, REPORTED_BY
-from shared.terms.credit_periods import is_quarter
+from shared.terms.credit_periods import period_length
 from shared.terms.rules import excluded_is_up
 
 _MAX_PERIODS = 40
@@ -53,7 +53,7 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
         _lines(console, describe_late_facts(found.late_facts, found.zone))
     _heading(console, f"Terms used (version {credit.terms})")
     _grid(console, found.terms_used.items())
-    _fee(console, "The fee", found.fee, credit.currency)
+    _fee(console, "The fee", found.fee, credit.currency, credit.calculation.get("mean_of_months", 1))
     _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
     _revisions(console, found)
@@ -96,7 +96,7 @@ def _requests(console: Console, found: Explanation) -> None:
 
 
 def _what_happened(console: Console, found: Explanation) -> None:
-    period = f"The {'quarter' if is_quarter(found.credit.period) else 'month'} {found.credit.period}"
+    period = f"The {period_length(found.credit.period)} {found.credit.period}"
     _heading(console, "The outage" if found.figures is None else period)
     rows = [
         (name, f"{format_local_time(at, found.zone)}   (UTC {format_instant(at)})")
@@ -260,7 +260,7 @@ def _span(starts_at: int, ends_at: int, zone: str) -> str:
     return f"{format_local_time(starts_at, zone)} to {format_local_time(ends_at, zone)}"
 
 
-def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str) -> None:
+def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str, months: int = 1) -> None:
     if not fee:
         return
     _heading(console, heading)
@@ -270,8 +270,13 @@ def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str) 
         whole = f"billing period from {one.billed_from}" if one.billed_from else "month"
         how = f"{price} x {one.days} / {one.of_days} days of the {whole}"
         table.add_row(f"{one.first} to {one.last}", how, format_fraction(Fraction(one.exact)))
+    total = sum((Fraction(one.exact) for one in fee), Fraction(0))
     if len(fee) > 1:
-        table.add_row("total", "", format_fraction(sum((Fraction(one.exact) for one in fee), Fraction(0))))
+        table.add_row("total", "", format_fraction(total))
+    if months > 1:
+        table.add_row(
+            "mean monthly fee", f"total / {months} months in service", format_fraction(total / months)
+        )
     _show(console, table)
 
 

@@ -135,12 +135,12 @@ def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: 
         Console(highlight=False, width=max(Console().width, needed)).print(table)
     click.echo(
         "\nCustomers for whom nothing changes are only in the sums. An outage counts in the month in which it"
-        "\nbegan, a quarter in its last month, and a missed deadline in the month in which the ticket was"
-        "\nreceived."
+        "\nbegan, a quarter or year in its last month, and a missed deadline in the month in which the"
+        "\nticket was received."
     )
     every = terms.terms.of_all_plans()
-    if any(one.uptime is not None and one.uptime.period == "quarter" for one in every):
-        click.echo("A quarter that is still open has no credit yet, even where its closed months had one.")
+    for period in sorted({one.uptime.period for one in every if one.uptime} - {"month"}):
+        click.echo(f"A {period} that is still open has no credit yet, even where its closed months had one.")
     if any(one.credits.caps or one.credits.minimum for one in every):
         click.echo("The amounts are those after the minimum and the caps.")
     if any(one.uptime is not None and one.uptime.measure == "requests" for one in every):

@@ -1,4 +1,4 @@
-"""`garant budget`: the downtime that the open month or quarter still allows, and what a breach would cost."""
+"""`garant budget`: the downtime that the open period still allows, and what a breach would cost."""
 
 from __future__ import annotations
 

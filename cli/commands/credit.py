@@ -126,7 +126,7 @@ def claim_credit(
 ) -> None:
     """Record that the customer has asked for a credit.
 
-    A month or quarter, such as S-1/uptime/2027-06, can be claimed before its credit is granted.
+    A month, quarter or year, such as S-1/uptime/2027-06, can be claimed before its credit is granted.
     """
     body = {"claim": key, "credit": credit, "asked_on": asked_on, "reference": reference, "reason": reason}
     subscription = _subscription_of(credit)

@@ -12,6 +12,7 @@ from cli.commands.options import json_option, read_option
 from cli.commands.output import is_interactive, print_fields, print_json, print_table
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
+from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
 from shared.profile.reader import KnownProfile
 
@@ -182,6 +183,35 @@ def _today(zone_name: str) -> date:
     return datetime.now(zone(zone_name)).date()
 
 
+@app.command("check")
+@click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.option("--strict", is_flag=True, help="Exit with 1 on warnings, too.")
+def check_files(files: tuple[Path, ...], strict: bool) -> None:
+    """Check files of terms, without any running service.
+
+    It names the line of each mistake and warning, and exits with 1 if there is a mistake. Only `garant terms
+    publish --dry-run` can compare the terms with those that are published, and with your subscriptions.
+    """
+    from cli.commands.terms_preview import format_warnings
+    from shared.terms.drafts.terms_file import read_terms_document
+    from shared.terms.drafts.traps import find_date_traps, find_traps
+
+    failed = 0
+    for file in files:
+        try:
+            draft, document = read_terms_document(file)
+        except OperatorError as error:
+            click.echo(error, err=True)
+            failed += 1
+            continue
+        traps = find_traps(draft.terms) + find_date_traps(draft.terms, draft.effective_on, None)
+        warnings = [*format_warnings(traps, document)]
+        click.echo("\n".join([*warnings, f"{file}: valid. Warnings: {len(warnings) or 'none'}."]))
+        failed += strict and bool(warnings)
+    if failed:
+        raise OperatorError(f"{failed} of {len(files)} files did not pass the check.")
+
+
 @app.command("publish")
 @click.argument("file", type=click.Path(path_type=Path))
 @click.option(
@@ -223,7 +253,9 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
             raise
         preview = preview_terms(draft, _today(draft.terms.zone), STATUS, BILLING, SUPPORT)
     except OperatorError as error:
-        error.args = (f"{error}\nNothing was published.",)
+        is_away = isinstance(error, TokenMissing) or (isinstance(error, RequestRefused) and not error.status)
+        advice = " `garant terms check` needs no running service." if is_away else ""
+        error.args = (f"{error}\nNothing was published.{advice}",)
         raise
     click.echo(f"{format_preview(draft, preview, document)}\n", err=not dry_run)
     if dry_run:

@@ -30,10 +30,17 @@ def format_preview(draft: TermsPublished, preview: Preview, document: Document |
         *_format_effects(draft, preview),
         *_format_emails(draft, preview),
     ]
-    for one, others in merge_warnings(preview.warnings):
-        place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
-        lines += ["", format_warning(one, place) + others]
+    for warning in format_warnings(preview.warnings, document):
+        lines += ["", warning]
     return "\n".join(map(one_line, lines))
+
+
+def format_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[str]:
+    """A line for each warning, with its line in the `document`, and those that reading the document gave."""
+    yield from map(one_line, document.warnings if document else ())
+    for one, others in merge_warnings(warnings):
+        place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
+        yield format_warning(one, place) + others
 
 
 def merge_warnings(warnings: Iterable[Finding]) -> Iterator[tuple[Finding, str]]:

@@ -149,7 +149,7 @@ def _summary(preview: CreditPreview) -> list[str]:
         if total.on_claim:
             line += f", of which {format_amount(total.on_claim)} only with `garant credit claim`"
         if total.expected:
-            period = "month or quarter" if preview.expects_quarter else "month"
+            period = "period" if preview.expects_quarter else "month"
             line += f"; {_signed(total.expected)} expected when the open {period} closes"
         lines.append(f"{line}.")
         if total.payable:

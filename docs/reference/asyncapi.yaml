@@ -2220,6 +2220,37 @@ components:
       - moderate
       - limited
       additionalProperties: false
+    Blocks:
+      title: Blocks
+      description: Each full block of so many `minutes` in the period's downtime earns a share of the fee.
+      type: object
+      properties:
+        rule:
+          enum:
+          - blocks
+        minutes:
+          type: integer
+          minimum: 1
+          maximum: 100000
+        percent_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        hours_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        beyond_allowance:
+          type: boolean
+          default: false
+      required:
+      - rule
+      - minutes
+      additionalProperties: false
     Cap:
       title: Cap
       description: The most that is credited for one outage, in a period, in a billing period (`term`) or in 12
@@ -2801,6 +2832,37 @@ components:
       - reason
       - author
       - at
+    ElapsedAllowances:
+      title: ElapsedAllowances
+      description: Allowances that run around the clock. None leaves the ordinary allowance in force.
+      type: object
+      properties:
+        down:
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
+        serious:
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
+        moderate:
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
+        limited:
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
+      required:
+      - down
+      - serious
+      - moderate
+      - limited
+      additionalProperties: false
     EventRejected:
       title: EventRejected
       description: An event that contradicts the history before it. It changed nothing.
@@ -3465,6 +3527,11 @@ components:
         may_terminate:
           type: boolean
           default: false
+        year:
+          anyOf:
+          - $ref: '#/components/schemas/QuarterFigures'
+          - type: 'null'
+          default: null
       required:
       - type
       - account
@@ -3479,6 +3546,19 @@ components:
       - met
       - terms
       - journal
+    OutOfHours:
+      title: OutOfHours
+      description: The allowances for the first response to a ticket that is received outside support hours.
+      type: object
+      properties:
+        cloud:
+          $ref: '#/components/schemas/ElapsedAllowances'
+        on-premises:
+          $ref: '#/components/schemas/ElapsedAllowances'
+      required:
+      - cloud
+      - on-premises
+      additionalProperties: false
     OutageTerms:
       title: OutageTerms
       type: object
@@ -3721,7 +3801,7 @@ components:
       - results
     QuarterFigures:
       title: QuarterFigures
-      description: The uptime of a calendar quarter, where the promise is about quarters.
+      description: The uptime of a calendar quarter or year that is judged as a whole.
       type: object
       properties:
         window_ms:
@@ -4790,6 +4870,11 @@ components:
           - $ref: '#/components/schemas/FirstResponseTerms'
           - type: 'null'
           default: null
+        out_of_hours:
+          anyOf:
+          - $ref: '#/components/schemas/OutOfHours'
+          - type: 'null'
+          default: null
       required:
       - week
       - business_day_minutes
@@ -5611,10 +5696,12 @@ components:
           - $ref: '#/components/schemas/Exact'
           - $ref: '#/components/schemas/Tiers'
           - $ref: '#/components/schemas/PerDay'
+          - $ref: '#/components/schemas/Blocks'
         period:
           enum:
           - month
           - quarter
+          - year
           default: month
         min_outage_minutes:
           type: integer
@@ -5640,6 +5727,11 @@ components:
         whole_period:
           type: boolean
           default: false
+        share_of:
+          enum:
+          - month
+          - period
+          default: period
       required:
       - target_percent
       - close_after_hours

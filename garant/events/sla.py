@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
+from garant.choices import PeriodLength
 from garant.events.fields import CreditCause, CreditId, Currency, Duration, Id, Int32, Offset, Severity
 from garant.events.journal import Source
 from garant.money import Amount
@@ -41,7 +42,26 @@ class QuarterFigures(Struct, frozen=True, gc=False):
     met: bool | None
 
 
-class MonthClosed(Struct, frozen=True, gc=False, omit_defaults=True, tag=True, tag_field="type"):
+class EndOfPeriod:
+    """The figures of a month, which include those of the quarter or year that ends with it."""
+
+    __slots__ = ()
+    if TYPE_CHECKING:
+        quarter: QuarterFigures | None
+        year: QuarterFigures | None
+
+    @property
+    def longer(self) -> QuarterFigures | None:
+        """The figures of the quarter or year that ends with this month, if one does."""
+        return self.year or self.quarter
+
+    @property
+    def length(self) -> PeriodLength:
+        """The length of the longest period that ends with this month."""
+        return "year" if self.year else "quarter" if self.quarter else "month"
+
+
+class MonthClosed(Struct, EndOfPeriod, frozen=True, gc=False, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     subscription: Id
     month: Id

@@ -14,10 +14,12 @@ from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules, rates_for
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.schedule import list_pending_invoices
+from services.billing.subscriptions.plans import period_of_month
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.subscriptions.target_dependents import list_targets
 from shared.calendar import day_start
+from shared.terms.versions import TermsVersions
 
 SWISS_VAT = tuple(VatRate(one.since, one.percent) for one in map(RateFrom.model_validate, SWISS_RATES))
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30_000
@@ -56,3 +58,7 @@ def list_pending_ids(
         connection, rules, Instant(day_start(today, rules.zone)), only_final=only_final
     )
     return [one.subscription.id for one in pending]
+
+
+def is_judged_by_quarter(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
+    return period_of_month(subscription, month, versions).length == "quarter"

@@ -357,12 +357,13 @@ closed_months = Table(
     Column("excluded_ms", BigInteger),
     Column("quarter", Text),
     Column("unmeasured_ms", BigInteger),
+    Column("year", Text),
 )
 """The months that the SLA service has closed, with their latest figures. `met`: whether the promise in
-`terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter that is judged as a
-whole, whose last month has its figures in `quarter`, as JSON. `measured_ms` is without `excluded_ms` and
-`unmeasured_ms`, which earlier releases did not store. A month's credits are booked once billing has read
-`credits_partition` up to `credits_offset`."""
+`terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter or year that is
+judged as a whole, whose last month has its figures in `quarter` or `year`, as JSON. `measured_ms` is without
+`excluded_ms` and `unmeasured_ms`, which earlier releases did not store. A month's credits are booked once
+billing has read `credits_partition` up to `credits_offset`."""
 
 voids = Table(
     "voids",

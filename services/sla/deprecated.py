@@ -5,8 +5,12 @@ from __future__ import annotations
 from datetime import date
 from fractions import Fraction
 
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import CreditKey, uptime_key
+from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared import calendar
+from shared.terms.versions import TermsVersion
 
 
 def twelfth_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
@@ -14,3 +18,21 @@ def twelfth_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
     month = calendar.month_of(day)
     days = (calendar.next_month(month) - month).days
     return Fraction(subscription.prices.on(day), subscription.term_months * days)
+
+
+def quarter_terms(self: SubscriptionView, month: date) -> TermsVersion | None:
+    """The terms of the month's quarter if that is judged as a whole; else None."""
+    return self.terms_of(month) if self.period(month).length == "quarter" else None
+
+
+def quarter_key(view: SubscriptionView, quarter: date) -> CreditKey:
+    return uptime_key(view, calendar.CalendarPeriod(quarter, "quarter"))
+
+
+def months_of_quarter(month: date) -> list[date]:
+    return calendar.period_containing(month, "quarter").months
+
+
+def ends_quarter(view: SubscriptionView, month: date) -> bool:
+    """Whether the month is the last one of its quarter that has a window."""
+    return [each for each in months_of_quarter(month) if has_window(view, each)][-1:] == [month]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 from fractions import Fraction
+from math import ceil
 
 from msgspec import Struct, ValidationError, convert
 from msgspec.structs import replace
@@ -14,21 +15,25 @@ from msgspec.structs import replace
 from garant.events import Credit
 from garant.money import round_half_up
 from garant.terms import Terms, Tiers
-from shared.terms.rules import pays_even_if_met, reaches_uptime, tiers_above
+from shared.terms.rules import allowed_downtime, pays_even_if_met, reaches_uptime, tiers_above
 
 
 class UptimeBasis(Struct, frozen=True):
-    """The part of a credit's calculation that decides whether it is earned, and in which tier. Under every
-    rule, that is the only way in which up time changes the amount."""
+    """The part of a credit's calculation that decides whether it is earned, in which tier, and for how
+    much downtime beyond the allowance. Up time changes the amount in no other way."""
 
     measured_ms: int
     down_ms: int
     target_percent: Decimal
     in_longer_cuts_ms: int = 0
     below_percent: Decimal | None = None
+    beyond_allowance_ms: int = 0
+    """The downtime above what the target allows that the credit's blocks need."""
 
     def is_earned_by(self, down_ms: int, of_ms: int) -> bool:
-        """Whether `down_ms` of downtime in `of_ms` miss the commitment, and reach the credit's tier."""
+        """Whether `down_ms` of downtime in `of_ms` miss the commitment and reach the tier or the blocks."""
+        if down_ms - allowed_downtime(of_ms, self.target_percent) < self.beyond_allowance_ms:
+            return False
         tier, counted_ms = self.below_percent, down_ms - self.in_longer_cuts_ms
         is_in_tier = tier is None or not reaches_uptime(of_ms, counted_ms, tier)
         return is_in_tier and not reaches_uptime(of_ms, down_ms, self.target_percent)
@@ -47,6 +52,11 @@ def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None
     if terms and isinstance(rule, Tiers) and "cap" in credit.calculation and basis.below_percent is not None:
         threshold = _highest_with_same_total(credit, rule, basis.below_percent, terms.credits.minimum)
         basis = replace(basis, below_percent=threshold)
+    if "allowed_ms" in (calculation := credit.calculation):
+        blocks = int(calculation["times"])
+        if "cap" in calculation:  # fewer blocks reach the cap as well
+            blocks = min(blocks, ceil(credit.total * blocks / (Fraction(calculation["exact"]) * 100)))
+        basis = replace(basis, beyond_allowance_ms=blocks * calculation["every_ms"])
     return basis if basis.is_earned_by(basis.down_ms, basis.measured_ms) else None
 
 

@@ -6,14 +6,12 @@ from garant.client.status.account_month import SeverityChange, TerminationRight,
 from garant.time import parse_instant
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Language, Locale
-from shared.terms.credit_periods import is_quarter, period_dates
+from shared.terms.credit_periods import read_period
 
 
 def name_period(period: str, locale: Locale) -> str:
-    """The name of a month or a quarter, such as "2027-01" or "2027-Q1"."""
-    if (dates := period_dates(period)) is None:
-        return period
-    return locale.quarter(dates[0]) if is_quarter(period) else locale.month(dates[0])
+    """The name of a period such as "2027-01", "2027-Q1" or "2027", in the reader's language."""
+    return locale.calendar_period(*found) if (found := read_period(period)) else period
 
 
 def word_termination(right: TerminationRight, language: Language) -> str:

@@ -21,6 +21,7 @@ from markupsafe import Markup
 
 from garant.choices import LANGUAGES as LANGUAGES
 from garant.choices import Language as Language
+from garant.choices import PeriodLength
 from garant.money import has_minor_unit
 from garant.time import DAY, HOUR, MINUTE, SECOND
 from shared.calendar import local_date, zone
@@ -202,6 +203,16 @@ class Locale:
     def quarter(self, value: date) -> str:
         """ "4e trimestre 2026"."""
         return f"{self.translations['quarters'][(value.month - 1) // 3]}{_HARD_BLANK}{value.year}"
+
+    def calendar_period(self, day: date, length: PeriodLength) -> str:
+        """The name of the month, quarter or year that contains `day`."""
+        return (
+            str(day.year)
+            if length == "year"
+            else self.quarter(day)
+            if length == "quarter"
+            else self.month(day)
+        )
 
     def instant(self, ms: int, zone_name: str) -> str:
         """An instant to the second: "28 nov. 2026, 14:05:10", or "28 nov. 2026, 14:05" at a full minute. Of

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Any
 
 import yaml
 from msgspec import Struct
 
+from shared.calendar import period_containing
+from shared.terms.credit_periods import period_length
 from shared.terms.fields.lookup import all_fields, field_at
+from shared.terms.rules import TermsOn, judged_period
+from shared.terms.versions import TermsVersion
 from shared.user_input.config import read_untyped
 from shared.user_input.yaml_document import parse_document
 
@@ -30,3 +35,18 @@ def parse_mapping(text: str, name: str, expected: str) -> YamlMapping:
     document = parse_document(text, name, expected)
     document.check()
     return YamlMapping(read_untyped(document), document.root)
+
+
+def quarter_name(month: date) -> str:
+    """How the quarter that contains `month` is written: "2026-Q4"."""
+    return period_containing(month, "quarter").name
+
+
+def is_quarter(period: str) -> bool:
+    return period_length(period) == "quarter"
+
+
+def terms_of_quarter(terms_on: TermsOn, month: date, starts_on: date) -> TermsVersion | None:
+    """The terms of the month's quarter if that is judged as a whole; else None."""
+    period = judged_period(terms_on, month, starts_on)
+    return terms_on(max(period.first, starts_on)) if period.length == "quarter" else None

@@ -740,6 +740,7 @@ NAMES: dict[str, dict[str, str]] = {
         "services.billing.credits.holds.store": "store_closed_months"
     },
     "services.billing.subscriptions.describe": {"services.billing.deprecated": "describe_dependents"},
+    "services.billing.subscriptions.plans": {"services.billing.deprecated": "is_judged_by_quarter"},
     "services.billing.subscriptions.target_dependents": {"services.billing.deprecated": "find_dependents"},
     "services.billing.taken_ids": {
         "garant.client.billing.subscriptions": "TakenIdsResponse",
@@ -832,6 +833,10 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.sla.late_facts.rule": {"services.sla.late_facts.deprecated": "TicketChange"},
     "services.sla.projections.measures.credit_amounts": {"shared.terms.rules": "started_days"},
+    "services.sla.projections.measures.credit_keys": {"services.sla.deprecated": "quarter_key"},
+    "services.sla.projections.measures.periods": {
+        "services.sla.deprecated": "ends_quarter months_of_quarter"
+    },
     "services.sla.projections.measures.subscriptions": {
         "services.sla.deprecated": "twelfth_rate",
         "shared.terms.plans": "T",
@@ -1038,6 +1043,7 @@ NAMES: dict[str, dict[str, str]] = {
             "TrialAlert UrgentTickets"
         ),
     },
+    "shared.calendar": {"shared.old_paths.deprecated": "quarter_name"},
     "shared.customer_emails": {
         "garant.client.support.notifications": "QueuedEmails",
         "shared.requests.support.customer_emails": (
@@ -1115,6 +1121,8 @@ NAMES: dict[str, dict[str, str]] = {
             "read_whole_percents"
         )
     },
+    "shared.terms.credit_periods": {"shared.old_paths.deprecated": "is_quarter"},
+    "shared.terms.rules": {"shared.old_paths.deprecated": "terms_of_quarter"},
     "shared.terms_drafts.field_forms": {
         "shared.old_paths.deprecated": "IF_EMPTY NULLS READERS SEVERITIES=SEVERITY_SYNONYMS",
         "shared.terms.fields.descriptions": "NOTHING",
@@ -1147,6 +1155,9 @@ METHODS: dict[str, dict[str, str]] = {
         "PromiseResponse.of": "services.billing.subscriptions.describe:describe_promise",
         "SubscriptionResponse.on_day": "services.billing.subscriptions.describe:describe_subscription",
         "TargetDependentsResponse.of": "services.billing.deprecated:describe_dependents",
+    },
+    "services.sla.projections.measures.availability": {
+        "SubscriptionView.quarter_terms": "services.sla.deprecated:quarter_terms"
     },
     "shared.requests.status.budgets": {"BudgetPage.select": "services.status.deprecated:budget_page_select"},
 }

@@ -1,16 +1,19 @@
-"""A credit's id and its period: a month ("2027-05"), a quarter ("2027-Q2"), or the instant at which an outage
-began or a first response was due."""
+"""A credit's id and its period: a month ("2027-05"), a quarter ("2027-Q2"), a year ("2027"), or the instant
+at which an outage began or a first response was due."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from datetime import date
+from typing import Any
 
+from garant.choices import PeriodLength
 from garant.time import parse_instant
-from shared.calendar import add_months, local_date, month_of
+from shared.calendar import CalendarPeriod, local_date, month_of
 from shared.terms.versions import TermsVersions
 
-_MONTH_OR_QUARTER = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})-(?:(0[1-9]|1[0-2])|Q([1-4]))")
+_PERIOD = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})(?:-(0[1-9]|1[0-2])|-Q([1-4]))?")
 
 
 def split_credit_id(credit: str) -> tuple[str, str, str]:
@@ -18,23 +21,37 @@ def split_credit_id(credit: str) -> tuple[str, str, str]:
     `SUBSCRIPTION/response/TICKET`. Ids from other systems may contain slashes."""
     subscription, cause, name = [*credit.rsplit("/", 2), "", ""][:3]
     before, found, ticket = credit.partition("/response/")
-    if found and not (cause in ("uptime", "outage", "price") and re.match(r"\d{4}-", name)):
+    if found and not (cause in ("uptime", "outage", "price") and re.match(r"\d{4}(-|$)", name)):
         return before, "response", ticket
     return subscription, cause, name
 
 
-def period_dates(period: str) -> tuple[date, date] | None:
-    """The first date of a month or quarter, and the first one after it; None for any other period."""
-    if (match := _MONTH_OR_QUARTER.fullmatch(period)) is None:
+def read_period(period: str) -> CalendarPeriod | None:
+    """The month, quarter or year with this name; None for any other period."""
+    if (match := _PERIOD.fullmatch(period)) is None:
         return None
     year, month, quarter = match.groups()
-    first = date(int(year), int(month) if month else 3 * int(quarter) - 2, 1)
-    return first, add_months(first, 1 if month else 3)
+    first = date(int(year), int(month) if month else 3 * int(quarter or 1) - 2, 1)
+    return CalendarPeriod(first, "month" if month else "quarter" if quarter else "year")
+
+
+def period_dates(period: str) -> tuple[date, date] | None:
+    """The first date of a month, quarter or year, and the first one after it; None for any other period."""
+    return (found.first, found.end) if (found := read_period(period)) else None
+
+
+def period_length(period: str) -> PeriodLength:
+    """The length of a credit's period. The credit for an outage or a deadline counts in its month."""
+    return found.length if (found := read_period(period)) else "month"
+
+
+def fee_length(period: str, calculation: Mapping[str, Any]) -> PeriodLength:
+    """Whose fee a credit's percentage is of: the period's, or under `share_of: month` the mean month's."""
+    return "month" if "mean_of_months" in calculation else period_length(period)
 
 
 def credit_day(period: str, zone: str) -> date | None:
-    """The local date on which the period of a credit begins: an instant, a month ("2026-11") or a quarter
-    ("2026-Q4"). None where it is none of these."""
+    """The local date on which the period of a credit begins; None where `period` is no such period."""
     if (dates := period_dates(period)) is not None:
         return dates[0]
     try:
@@ -44,14 +61,10 @@ def credit_day(period: str, zone: str) -> date | None:
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:
-    """Whether a credit is for the month, for its quarter, or for an outage or a deadline in it."""
+    """Whether a credit is for the month, for its quarter or year, or for an outage or a deadline in it."""
     if (dates := period_dates(period)) is not None:
         return dates[0] <= month < dates[1]
     return (day := credit_day(period, zone)) is not None and month_of(day) == month
-
-
-def is_quarter(period: str) -> bool:
-    return period[4:6] == "-Q" and period_dates(period) is not None
 
 
 def is_credit_promised(terms: TermsVersions, period: str, starts_on: date) -> bool:

@@ -11,17 +11,20 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Protocol
 
-from garant.terms import Maintenance, OutageTerms, PerDay, Tier, Tiers, UptimeTerms
+from garant.choices import PeriodLength
+from garant.terms import Blocks, Maintenance, OutageTerms, PerDay, Tier, Tiers, UptimeTerms
 from garant.time import DAY, HOUR, MINUTE
-from shared.calendar import quarter_of
+from shared.calendar import CalendarPeriod, period_containing
 from shared.terms.versions import TermsVersion
 
 TermsOn = Callable[[date], TermsVersion]
 """The terms in force on a date, for the plan that a subscription has then."""
+LONGER_PERIODS: tuple[PeriodLength, ...] = ("year", "quarter")
+"""The periods that have several months, in the order in which they take precedence."""
 
 
 class PeriodTime(Protocol):
-    """The time of a month or a quarter (ms)."""
+    """The time of a month, a quarter or a year (ms)."""
 
     @property
     def window_ms(self) -> int: ...
@@ -33,21 +36,26 @@ class PeriodTime(Protocol):
     def unmeasured_ms(self) -> int: ...
 
 
-def terms_of_quarter(terms_on: TermsOn, month: date, starts_on: date) -> TermsVersion | None:
-    """The terms of the month's quarter if that is judged as a whole, which its first day in service decides;
-    else None."""
-    version = terms_on(max(quarter_of(month), starts_on))
-    uptime = version.terms.uptime
-    return version if uptime is not None and uptime.period == "quarter" else None
+def judged_period(
+    terms_on: TermsOn, month: date, starts_on: date, lengths: tuple[PeriodLength, ...] = LONGER_PERIODS
+) -> CalendarPeriod:
+    """The period in which a month is judged: its year or quarter if the terms of that one's first day in
+    service have such a period, else the month itself. `lengths` may leave out those that no terms have."""
+    for length in lengths:
+        period = period_containing(month, length)
+        uptime = terms_on(max(period.first, starts_on)).terms.uptime
+        if uptime is not None and uptime.period == length:
+            return period
+    return period_containing(month, "month")
 
 
 def terms_of_month(
     terms_on: TermsOn, month: date, starts_on: date = date.min, has_quarters: bool = True
 ) -> TermsVersion:
-    """The terms that judge a month: those of its first day in service, or of its quarter's. A caller who
-    knows that no terms judge by quarter saves a lookup with `has_quarters`."""
-    of_quarter = terms_of_quarter(terms_on, month, starts_on) if has_quarters else None
-    return of_quarter or terms_on(max(month, starts_on))
+    """The terms that judge a month: those of its period's first day in service. A caller who knows that all
+    terms judge by month saves lookups with `has_quarters=False`."""
+    first = judged_period(terms_on, month, starts_on).first if has_quarters else month
+    return terms_on(max(first, starts_on))
 
 
 def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
@@ -91,6 +99,12 @@ def tiers_above(rule: Tiers, percent: Decimal) -> list[Tier]:
     """The tiers that an uptime passes through as it rises from `percent`."""
     higher = (tier for tier in rule.tiers if tier.below_percent > percent)
     return sorted(higher, key=lambda tier: tier.below_percent)
+
+
+def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
+    """The downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
+    outages, which have credits of their own. Those use up the allowance first, which favours the customer."""
+    return min(counted_ms, down_ms - allowed_ms) if rule.beyond_allowance else counted_ms
 
 
 def counted_length(down_ms: int, uptime: UptimeTerms) -> int:

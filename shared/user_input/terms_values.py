@@ -133,6 +133,14 @@ def read_days(text: str) -> int:
         raise UnreadableValue("number", text, "is not whole calendar days; write it like 30") from None
 
 
+def is_in_hours(text: str) -> bool:
+    """Whether a length that `read_days` reads was written in hours or minutes, as in "72 hours"."""
+    try:
+        return read_duration(re.sub(r"\d[\d.,' ]*", "1", text), DAY) % DAY > 0
+    except UnreadableValue:
+        return False
+
+
 def read_hours_of_fee(text: str) -> Decimal:
     """The hours in "10", "1.5 h" or "3 days"."""
     if is_number(text):

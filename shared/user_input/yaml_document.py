@@ -39,6 +39,13 @@ class Document(Struct):
     anchor_holders: set[str]
     """Keys at the top that have an anchor which is used under another key."""
     mistakes: set[tuple[int, str]] = set()
+    warnings: list[str] = []
+    """About values that were read, but may not mean what their author thinks."""
+
+    def warn(self, at: Sequence[str | int], reason: str) -> None:
+        """Notes a warning about the value at a path."""
+        line, path = find_line(self.root, at)
+        self.warnings.append(f"warning: {self.name}:{line}: {format_path(path)}: {reason}")
 
     def refuse(self, at: Sequence[str | int], reason: str, *, missing: bool = False) -> None:
         """Notes a mistake at a path. If its last key is `missing`, the line is that of the mapping."""

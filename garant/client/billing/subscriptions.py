@@ -7,6 +7,7 @@ from datetime import date
 from types import NoneType
 from typing import Annotated, Any
 
+from garant.choices import PeriodLength
 from garant.client.answer import Answer, BeforeValidator, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import TimeText
@@ -82,14 +83,21 @@ class SubscriptionEventResponse(Answer):
     event: Annotated[dict[str, Any], BeforeValidator(json.loads)]
 
 
-class QuarterResponse(Answer):
-    """A calendar quarter that is judged as a whole."""
+class PeriodResponse(Answer):
+    """A calendar quarter or year that is judged as a whole."""
 
-    quarter: str = Field(description='For example "2027-Q2"')
     measured_ms: int
     down_ms: int
     uptime_percent: str | None = Field(description="null where nothing was measured")
     met: bool | None = Field(description="Whether the promise was kept")
+
+
+class QuarterResponse(PeriodResponse):
+    quarter: str = Field(description='For example "2027-Q2"')
+
+
+class YearResponse(PeriodResponse):
+    year: str = Field(description='For example "2027"')
 
 
 class MonthResponse(Answer):
@@ -101,9 +109,11 @@ class MonthResponse(Answer):
     measured_ms: int = Field(description="Without excluded time, unless the terms count that as up")
     down_ms: int
     uptime_percent: str | None = Field(description="null where nothing was measured")
-    met: bool | None = Field(description="Whether the promise was kept; null also where it is about quarters")
+    met: bool | None = Field(description="Whether the promise was kept; null also in a longer `period`")
     terms: str = Field(description="The version of the terms that the month is judged by")
     quarter: QuarterResponse | None = Field(default=None, description="Only on the last month of a quarter")
+    year: YearResponse | None = Field(default=None, description="Only on the last month of a year")
+    period: PeriodLength = Field(default="month", description="The period in which the month is judged")
 
 
 class QuotaWarningResponse(Answer):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import date
 from typing import Literal
 
-from garant.choices import Severity, State
+from garant.choices import PeriodLength, Severity, State
 from garant.client.answer import Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
@@ -21,7 +21,7 @@ ticket, or its terms promise none."""
 
 
 class Uptime(Figures):
-    """The uptime of a month or a quarter; of an open one, so far."""
+    """The uptime of a month, a quarter or a year; of an open one, so far."""
 
     period: str = Field(description="Such as 2027-01 or 2027-Q1")
     window_ms: int
@@ -31,7 +31,7 @@ class Uptime(Figures):
     down_ms: int = Field(description="What counts under the terms")
     uptime_percent: str | None = Field(description="Null where nothing was measured")
     target_percent: str
-    met: bool | None = Field(description="Null while the period is open, and in a month of a judged quarter")
+    met: bool | None = Field(description="Null while the period is open, and in a month of a longer period")
     failed_requests_ms: int = Field(default=0, description="The part of down_ms that is in no outage")
     out_of_service_ms: int = Field(default=0, description="The part of window_ms that whole_period adds")
 
@@ -111,6 +111,7 @@ class SubscriptionMonth(Figures):
     closes_at: Time | None = Field(description="Null where it is closed, or never closes")
     uptime: Uptime | None = Field(description="Null without a target or an uptime promise")
     quarter: Uptime | None = Field(description="Where the promise is about quarters: up to the month's end")
+    year: Uptime | None = Field(default=None, description="Likewise, where the promise is about years")
     outages: list[Outage]
     corrections: list[CorrectedTime]
     quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
@@ -121,6 +122,11 @@ class SubscriptionMonth(Figures):
     )
     is_imported: bool = Field(default=False, description="Whether any of its time is from a former monitor")
     promises_support: bool = Field(default=True, description="Whether its terms have response times")
+
+    @property
+    def length(self) -> PeriodLength:
+        """The length of the period in which the month is judged."""
+        return "year" if self.year else "quarter" if self.quarter else "month"
 
 
 class Resolution(Figures):

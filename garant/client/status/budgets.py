@@ -1,4 +1,4 @@
-"""Error budgets: the downtime that a subscription's open month or quarter still allows, and what more of it
+"""Error budgets: the downtime that a subscription's open period still allows, and what more of it
 would cost.
 
 A `Budget` has nothing about another customer, and nothing that staff typed.
@@ -106,7 +106,7 @@ class BudgetCause(Figures):
 
 
 class CurrentUptime(Figures):
-    """The uptime so far in an open month or quarter."""
+    """The uptime so far in an open period."""
 
     accounts: list[str] = Field(description="Those that have a subscription with these figures")
     period: str = Field(description="Such as 2027-01 or 2027-Q1")

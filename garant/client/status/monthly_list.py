@@ -28,7 +28,7 @@ class SignedOutage(Figures):
 
 
 class SignedVerdict(Figures):
-    """The result of a closed month or quarter."""
+    """The result of a closed month, quarter or year."""
 
     subscription: str
     period: str

@@ -22,7 +22,7 @@ class ReportUptime(Figures):
     promised_percent: str | None = Field(description="The promises, weighted in the same way")
     promises: list[str] = Field(description="The percentages that were promised, the lowest first")
     lowest_percent: str | None = Field(description="The worst month of any one subscription")
-    periods_met: int = Field(description="Months or quarters of single subscriptions")
+    periods_met: int = Field(description="Months, quarters or years of single subscriptions")
     periods_missed: int
     periods_unmeasured: int = Field(description="Closed without a verdict, since nothing was measured")
     months_open: int = Field(description="Months of single subscriptions that are not closed, and left out")

@@ -16,13 +16,13 @@ from sqlalchemy import Connection, select
 from services.billing.credits.search import read_last_revisions
 from services.billing.tables import closed_months, ledger_entries
 from shared.calendar import local_date, month_of
-from shared.terms.credit_periods import credit_day, is_quarter, period_dates
+from shared.terms.credit_periods import credit_day, period_dates, period_length
 
 
 def read_quoted_credits(
     connection: Connection, credits: Collection[str], zone: str
 ) -> dict[str, dict[str, Any]]:
-    """Like `read_last_revisions`, but with the present uptime of each credit's month or quarter.
+    """Like `read_last_revisions`, but with the present uptime of each credit's period.
 
     No event has the present length of an outage. Once its month is closed, the length is left out unless it
     is that month's downtime. Until then, `as_of` is the date on which the length was booked.
@@ -33,15 +33,15 @@ def read_quoted_credits(
         if "down_ms" not in calculation and "uptime_percent" not in calculation:
             continue
         first = month_of(credit_day(period, zone) or date.min)
-        dates = period_dates(period)
+        dates, length = period_dates(period), period_length(period)
         is_judged = c.month == first
-        if dates and is_quarter(period):
-            is_judged = c.month.between(first, dates[1] - timedelta(days=1)) & c.quarter.is_not(None)
+        if dates and length != "month":
+            is_judged = c.month.between(first, dates[1] - timedelta(days=1)) & c[length].is_not(None)
         month = connection.execute(
             select(closed_months).where(c.subscription == credit["subscription"], is_judged)
         ).first()
         if month and dates:
-            figures = json.decode(month.quarter) if is_quarter(period) else month._mapping
+            figures = month._mapping if length == "month" else json.decode(month._mapping[length])
             calculation["uptime_percent"] = figures["uptime_percent"]
         elif month and month.down_ms != calculation.get("down_ms"):
             calculation.pop("down_ms", None)

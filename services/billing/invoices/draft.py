@@ -187,8 +187,8 @@ def _credit_line(
 
 
 def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise: date) -> str | None:
-    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month
-    or quarter. For any other `period` it is the rate on the date `otherwise`."""
+    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month,
+    quarter or year. For any other `period` it is the rate on the date `otherwise`."""
     if (dates := period_dates(period)) is None:
         return rate_on(vat_rates, credit_day(period, zone) or otherwise)
     days = Counter[str | None]()

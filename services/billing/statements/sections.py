@@ -21,7 +21,7 @@ from garant.money import format_amount
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.figures.late_wording import late_locale, word_late_fact
-from shared.figures.month_wording import word_termination, word_ticket_changes
+from shared.figures.month_wording import name_period, word_termination, word_ticket_changes
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.terms.credit_periods import split_credit_id
@@ -143,21 +143,23 @@ class _Writer:
                 continue
             targets = self._targets(one.targets)
             name = Cell(title, "" if targets == title else targets)
-            if one.quarter is None:
+            if (longer := one.year or one.quarter) is None:
                 rows.append([name, Cell(locale.month(month)), *self._figures(one.uptime)])
             else:
                 percent, _, down, _ = self._figures(one.uptime)
                 rows.append([name, Cell(locale.month(month)), percent, Cell(""), down, Cell("")])
-                is_partial = one.quarter.met is None and not self._statement.provisional
-                quarter = Cell(locale.quarter(month), self._text("until_month_end") if is_partial else "")
-                rows.append([Cell(title), quarter, *self._figures(one.quarter)])
+                is_partial = longer.met is None and not self._statement.provisional
+                period = Cell(
+                    name_period(longer.period, locale), self._text("until_month_end") if is_partial else ""
+                )
+                rows.append([Cell(title), period, *self._figures(longer)])
             notes += [
                 self._text(key, subscription=title, time=locale.duration(ms))
                 for key, ms in (
                     ("excluded", one.uptime.excluded_ms),
                     ("unmeasured", one.uptime.unmeasured_ms),
                     ("failed_requests", one.uptime.failed_requests_ms),
-                    ("out_of_service", (one.quarter or one.uptime).out_of_service_ms),
+                    ("out_of_service", (longer or one.uptime).out_of_service_ms),
                 )
                 if ms
             ]

@@ -9,9 +9,9 @@ from sqlalchemy import Connection
 
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import find_booked_months
-from services.billing.subscriptions.plans import is_judged_by_quarter, uptime_promise
+from services.billing.subscriptions.plans import period_of_month, uptime_promise
 from services.billing.subscriptions.state import Subscription, Term
-from shared.calendar import add_months, month_of, next_month, quarter_of
+from shared.calendar import add_months, month_of, next_month
 from shared.terms.versions import TermsVersions
 
 
@@ -26,11 +26,11 @@ def find_awaited_months(
         # The term of a final invoice is empty, and it waits for the last month of all.
         before = month_of(start) if start < end else next_month(month_of(start))
         if month := _last_month_before(subscription, before, versions):
-            months[_ends_quarter(subscription, month, versions)][subscription.id] = month
+            months[_ends_longer_period(subscription, month, versions)][subscription.id] = month
     awaited: dict[str, date] = {}
-    for with_quarter, some in months.items():
+    for is_last, some in months.items():
         if some:
-            booked = find_booked_months(connection, set(some.values()), list(some), with_quarter=with_quarter)
+            booked = find_booked_months(connection, set(some.values()), list(some), with_quarter=is_last)
             awaited |= dict(some.items() - booked)
     return awaited
 
@@ -59,13 +59,11 @@ def _last_month_before(subscription: Subscription, before: date, versions: Terms
     return None
 
 
-def _ends_quarter(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether the credit of a quarter comes with `month`. After a cancellation in the past, the month may
-    have been closed once without it."""
-    later = (add_months(quarter_of(month), number) for number in (1, 2))
-    return is_judged_by_quarter(subscription, month, versions) and not any(
-        _has_targets(subscription, one) for one in later if one > month
-    )
+def _ends_longer_period(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
+    """Whether the credit of a quarter or year comes with `month`. After a cancellation in the past, the
+    month may have been closed once without it."""
+    months = period_of_month(subscription, month, versions).months
+    return len(months) > 1 and not any(_has_targets(subscription, one) for one in months if one > month)
 
 
 def _has_targets(subscription: Subscription, month: date) -> bool:

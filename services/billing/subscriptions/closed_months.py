@@ -15,12 +15,12 @@ from garant.events.codec import Undecodable, decode_emitted_event
 from garant.events.restatements import is_restatement
 from garant.events.sla import QuarterFigures
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.subscriptions.plans import uptime_promise
+from services.billing.subscriptions.plans import period_of_month, uptime_promise
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
-from shared.calendar import month_of, quarter_name
+from shared.calendar import CalendarPeriod, month_of, period_containing
 from shared.database import upsert_all
-from shared.terms.rules import excluded_is_up, left_out_ms, measured_time
+from shared.terms.rules import LONGER_PERIODS, excluded_is_up, left_out_ms, measured_time
 
 
 def decode_closed_month(data: bytes) -> MonthClosed:
@@ -47,6 +47,7 @@ def put_closed_months(
                 "month": date.fromisoformat(f"{event.month}-01"),
                 "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies terms
                 "quarter": event.quarter and json.encode(event.quarter).decode(),
+                "year": event.year and json.encode(event.year).decode(),
                 "credits_partition": credits_partition,
                 "credits_offset": credits_offset,
             }
@@ -56,6 +57,7 @@ def put_closed_months(
 
 
 _month = closed_months.c
+ENDS_LONGER_PERIOD = _month.quarter.is_not(None) | _month.year.is_not(None)
 _BOOKED = (
     select(_month.subscription, _month.month)
     .outerjoin(positions, positions.c.partition == _month.credits_partition)
@@ -78,12 +80,20 @@ def find_booked_months(
     with_quarter: bool = False,
 ) -> set[tuple[str, date]]:
     """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
-    of these `subscriptions`; `with_quarter` only those that have the figures of their quarter."""
+    of these `subscriptions`; `with_quarter` only those that have the figures of their quarter or year."""
     booked = _BOOKED if subscriptions is None else _BOOKED_AMONG
     if with_quarter:
-        booked = booked.where(_month.quarter.is_not(None))
+        booked = booked.where(ENDS_LONGER_PERIOD)
     rows = connection.execute(booked, {"months": list(months), "ids": list(subscriptions or ())})
     return {(row.subscription, row.month) for row in rows}
+
+
+def read_longer_period(row: Row[Any]) -> tuple[CalendarPeriod, QuarterFigures] | None:
+    """The quarter or year that ends with the closed month in `row`, and its figures."""
+    for length in LONGER_PERIODS:
+        if (stored := getattr(row, length)) is not None:
+            return period_containing(row.month, length), json.decode(stored, type=QuarterFigures)
+    return None
 
 
 def list_months(connection: Connection, account: str, since: date) -> Sequence[Row[Any]]:
@@ -92,7 +102,7 @@ def list_months(connection: Connection, account: str, since: date) -> Sequence[R
 
 
 def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
-    """The rows of `list_months` with the time that their uptime is a share of, and with their quarters.
+    """The rows of `list_months` with the time that their uptime is a share of, and their longer periods.
 
     An event does not say whether excluded time counts as up, and it may be stored before billing has read its
     subscription or its terms. So that is looked up here. Months of terms that were never promised are left
@@ -104,13 +114,15 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
     for row in (one for one in months if versions.is_promised(one.terms)):
         subscription = subscriptions.get(row.subscription)
         promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
-        month = {name: value for name, value in row._mapping.items() if name != "quarter"}
+        month = {name: value for name, value in row._mapping.items() if name not in LONGER_PERIODS}
         excluded_ms = row.excluded_ms or 0
         month["measured_ms"] += excluded_ms - left_out_ms(excluded_ms, promise)
-        if row.quarter is not None:
-            figures = json.decode(row.quarter, type=QuarterFigures)
-            month["quarter"] = structs.asdict(figures) | {
-                "quarter": quarter_name(row.month),
+        if subscription and (length := period_of_month(subscription, row.month, versions).length) != "month":
+            month["period"] = length
+        if longer := read_longer_period(row):
+            period, figures = longer
+            month[period.length] = structs.asdict(figures) | {
+                period.length: period.name,
                 "measured_ms": measured_time(figures, excluded_is_up(promise)),
             }
         described.append(month)

@@ -16,8 +16,8 @@ from garant.errors import InvalidRequest
 from garant.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.terms import UptimeTerms
 from services.billing.subscriptions.state import Subscription
-from shared.calendar import month_of
-from shared.terms.rules import terms_of_month, terms_of_quarter
+from shared.calendar import CalendarPeriod, month_of
+from shared.terms.rules import judged_period, terms_of_month
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.user_input.words import spellings
 
@@ -98,10 +98,10 @@ def terms_on(subscription: Subscription, day: date, versions: TermsVersions) -> 
     return versions.on(day).for_plan(subscription.plan_on(day))
 
 
-def is_judged_by_quarter(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
-    """Whether the quarter of `month` is judged as a whole, which its first day in service decides."""
+def period_of_month(subscription: Subscription, month: date, versions: TermsVersions) -> CalendarPeriod:
+    """The period in which the SLA service judges `month`: the month itself, its quarter or its year."""
     its_terms = partial(terms_on, subscription, versions=versions)
-    return terms_of_quarter(its_terms, month, subscription.started.starts_on) is not None
+    return judged_period(its_terms, month, subscription.started.starts_on)
 
 
 def uptime_promise(subscription: Subscription, month: date, versions: TermsVersions) -> UptimeTerms | None:
@@ -111,6 +111,6 @@ def uptime_promise(subscription: Subscription, month: date, versions: TermsVersi
 
 
 def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:
-    """Whether downtime on `day` counts: by the plan of that day, or by that of its month or quarter."""
+    """Whether downtime on `day` counts: by the plan of that day, or by that of its period."""
     of_month = uptime_promise(subscription, month_of(day), versions)
     return of_month is not None or terms_on(subscription, day, versions).terms.uptime is not None

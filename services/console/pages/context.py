@@ -24,7 +24,7 @@ from services.console.pages.forms import Form
 from services.console.pages.renderer import render_page
 from shared.calendar import local_date
 from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
-from shared.terms.credit_periods import is_quarter, period_dates, split_credit_id
+from shared.terms.credit_periods import read_period, split_credit_id
 
 log = structlog.get_logger()
 T = TypeVar("T")
@@ -134,11 +134,9 @@ class PageContext(ABC):
         if cause == "outage":
             day = local_date(parse_instant(period), self.zone)
             return self.locale.text("credit_for_outage", day=self.locale.short_day(day))
-        if (dates := period_dates(period)) is None:
+        if (found := read_period(period)) is None:
             return period
-        if is_quarter(period):
-            return self.locale.text("credit_for_quarter", quarter=self.locale.quarter(dates[0]))
-        return self.locale.text("credit_for_uptime", month=self.locale.month(dates[0]))
+        return self.locale.text(f"credit_for_{found.length}", period=self.locale.calendar_period(*found))
 
     def render(self, template: str, status: int | None = None, **values: Any) -> Response:
         """A page from the screen's template folder, unless `template` names another one. Its status is 422

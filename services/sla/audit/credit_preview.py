@@ -28,7 +28,7 @@ from services.sla.projections.promises.uptime import next_close
 from shared import calendar
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
-from shared.terms.credit_periods import is_credit_promised, is_quarter, period_dates
+from shared.terms.credit_periods import is_credit_promised, period_dates, period_length
 from shared.terms.rules import left_out_ms
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
@@ -42,7 +42,8 @@ ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
 
-    `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: it would be smaller if the unmeasured
+    `month` is like "2026-11"; of a longer period, its last.
+    `is_due_to_gaps`: it would be smaller if the unmeasured
     time of its period had been up. `held`: billing would hold it, for that reason or because of a daily
     limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
     ask for it, by the local date `claim_until` if there is one; `is_expired`: nobody has, and that date is
@@ -107,7 +108,7 @@ class TerminationChange(Struct, frozen=True, order=True):
 
 class CurrencyTotal(Struct):
     """What the changes in one currency add up to (hundredths). `held` and `on_claim` are parts of
-    `difference`; what is `expected` of open months and quarters is not."""
+    `difference`; what is `expected` of open periods is not."""
 
     currency: str
     difference: int = 0
@@ -156,8 +157,8 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def expects_quarter(self) -> bool:
-        """Whether a change is expected of an open quarter."""
-        return any(change.kind == "expected" and is_quarter(change.period) for change in self.changes)
+        """Whether a change is expected of an open quarter or year."""
+        return any(one.kind == "expected" and period_length(one.period) != "month" for one in self.changes)
 
     @property
     def due_to_gaps(self) -> list[CreditChange]:
@@ -311,7 +312,7 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
             timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
-            periods = month_name(closing[1]), calendar.quarter_name(closing[1])
+            periods = month_name(closing[1]), view.period(closing[1]).name
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")

@@ -18,7 +18,7 @@ from services.sla.projections.measures.credit_keys import CreditKey
 from services.sla.projections.measures.sorted_dict import set_by_key
 from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
 from shared.calendar import day_start
-from shared.terms.credit_periods import credit_day, is_quarter, period_dates
+from shared.terms.credit_periods import credit_day, period_dates, read_period
 
 _ALWAYS_REVISED = GrantedCredit(0, Amount(-1))
 """No credit has this total, so the projection emits even one of 0."""
@@ -43,8 +43,8 @@ def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:
     if cause == "response":
         ticket = (view.subscription.late_tickets or {}).get(name)
         return credit_keys.response_key(name, ticket.due_at) if ticket else None
-    if (dates := period_dates(name)) is not None:
-        return (credit_keys.quarter_key if is_quarter(name) else credit_keys.month_key)(view, dates[0])
+    if (period := read_period(name)) is not None:
+        return credit_keys.uptime_key(view, period)
     return credit_keys.outage_key(parse_instant(name)) if credit_day(name, view.zone) else None
 
 
@@ -56,5 +56,6 @@ def copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
         uptime_credits=dict(subscription.uptime_credits),
         outage_credits=dict(subscription.outage_credits),
         quarter_credits=dict(subscription.quarter_credits or {}),
+        year_credits=dict(subscription.year_credits or {}),
         response_credits=dict(subscription.response_credits or {}),
     )

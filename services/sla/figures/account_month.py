@@ -123,18 +123,19 @@ def _subscription_month(
     counted = {each[0][0]: total_ms(clip(each, start, end)) for each in findings.outages}
     version = view.terms_of(month)
     promise = version.terms.uptime if has_window(view, month) else None
-    uptime = quarter = None
+    uptime, longer = None, dict[str, Uptime]()
     if promise is not None:
         # The days after the service count as up only once the figures have come that far.
-        is_over = (closed and closed.figures.quarter) or min(now, end) >= view.window_end
+        is_over = (closed and closed.figures.longer) or min(now, end) >= view.window_end
         so_far = view if is_over else replace(view, subscription=replace(subscription, ends_on=None))
-        month_idle_ms, quarter_idle_ms = idle_time(so_far, month, promise)
+        month_idle_ms, period_idle_ms = idle_time(so_far, month, promise)
         judged = closed.figures if closed else None
         uptime = _uptime(month_name(month), findings.spans, (start, end), month_idle_ms, promise, judged)
-        if view.quarter_terms(month):
-            name, bounds = calendar.quarter_name(month), (period_bounds(view, month)[0], end)
-            verdict = judged.quarter if judged else None
-            quarter = _uptime(name, findings.spans, bounds, quarter_idle_ms, promise, verdict)
+        if (period := view.period(month)).length != "month":
+            bounds, verdict = (period_bounds(view, month)[0], end), judged.longer if judged else None
+            longer[period.length] = _uptime(
+                period.name, findings.spans, bounds, period_idle_ms, promise, verdict
+            )
     listed = [
         _outage(view, each.down_spans, not each.ended, counted.get(each.start, 0))
         for each in outages
@@ -150,7 +151,8 @@ def _subscription_month(
         revision=closed.revision if closed else 0,
         closes_at=None if closed or promise is None else closes_at(view, month),
         uptime=uptime,
-        quarter=quarter,
+        quarter=longer.get("quarter"),
+        year=longer.get("year"),
         outages=listed,
         corrections=corrections,
         notable_corrections=list(_notable_corrections(view, corrections, listed, start, end)),

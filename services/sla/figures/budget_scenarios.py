@@ -8,7 +8,7 @@ from decimal import Decimal
 
 from msgspec import Struct
 
-from garant.terms import Exact, PerDay, Tiers, UptimeTerms
+from garant.terms import Blocks, Exact, PerDay, Tiers, UptimeTerms
 from garant.time import HOUR, MINUTE
 from services.sla.figures.consequences import period_key
 from services.sla.projections.engine.findings import count_outages
@@ -86,7 +86,7 @@ class Scenarios:
         )
         findings = count_outages(view, spans, [each.down_spans for each in find_outages(spans, True)])
         figures, shortfall = findings.of_month(view, self._month)
-        judged = figures.quarter or figures
+        judged = figures.longer or figures
         down = [(begins, ends) for begins, ends, state in findings.spans if state in DOWN_STATES]
         return Closing(
             until,
@@ -143,6 +143,11 @@ class Scenarios:
             until = self.counts_more_at(rule.longer_than_minutes * MINUTE)
         elif self.outage and isinstance(rule, Exact):
             until = self.counts_more_at(total_ms(self.outage_until(missed.until)) + HOUR - 1)
+        elif self.outage and isinstance(rule, Blocks) and missed.shortfall:
+            block_ms, so_far = rule.minutes * MINUTE, self.outage_until(missed.until)
+            lacking_ms = block_ms - missed.shortfall.calculation["in_blocks_ms"] % block_ms
+            counted_ms = total_ms(counted_downtime(self._view, so_far)) if so_far else 0
+            until = self.counts_more_at(counted_ms + lacking_ms - 1)
         return self.closing(until) if until is not None and until > missed.until else None
 
     def outage_until(self, until: int) -> list[DownSpan]:

@@ -1,4 +1,4 @@
-"""The error budget of the open month or quarter, for subscriptions that differ in nothing but their price."""
+"""The error budget of the open period, for subscriptions that differ in nothing but their price."""
 
 from __future__ import annotations
 
@@ -42,7 +42,6 @@ from services.sla.projections.measures.failed_requests import counts_between
 from services.sla.projections.measures.periods import (
     has_window,
     idle_time,
-    month_name,
     period_bounds,
     period_of,
 )
@@ -83,7 +82,7 @@ class TimeBudget:
     def __init__(self, view: SubscriptionView, month: date, now: int, scenarios: Scenarios) -> None:
         present, self.promise = scenarios.present, scenarios.promise
         self.as_of, self.plan = now, view.terms_of(month).plan
-        self.period = calendar.quarter_name(month) if view.quarter_terms(month) else month_name(month)
+        self.period = view.period(month).name
         self.starts_at, period_end = period_bounds(view, month)
         self.ends_at = min(period_end, view.window_end)
         self.present = present
@@ -256,14 +255,15 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
     timelines = {name: lasting_until(each, now) for name, each in _timelines(history, subscription).items()}
     view = SubscriptionView(replace(subscription, starts_on=_LONG_AGO, months={}), timelines, history.terms)
     month = calendar.month_of(calendar.local_date(now, view.zone))
-    first, count = (calendar.quarter_of(month), 3) if view.uses.quarters else (month, 1)
+    longest = calendar.period_containing(month, view.uses.longest_period)
+    first = longest.first
     # An outage can have begun in an earlier period, and can last into the next one.
     since = min(first, findings_since(view, calendar.day_start(first, view.zone), now)[0])
     if view.uses.maintenance_limit and (
         view.uses.windows or any(each.maintenance for each in timelines.values())
     ):
         since = _limit_counts_from(view, since)
-    return calendar.quarter_of(since) if view.uses.quarters else since, calendar.add_months(first, count + 1)
+    return calendar.period_containing(since, longest.length).first, calendar.next_month(longest.end)
 
 
 def _limit_counts_from(view: SubscriptionView, month: date) -> date:

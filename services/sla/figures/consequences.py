@@ -13,9 +13,8 @@ from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import (
     CreditKey,
     granted_credits,
-    month_key,
     outage_key,
-    quarter_key,
+    uptime_key,
 )
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.promises.caps import apply_caps
@@ -51,9 +50,7 @@ def recent_months(now: int, zone: str) -> list[date]:
 
 def period_key(view: SubscriptionView, month: date) -> CreditKey:
     """The key of the credit for the period in which `month` is judged."""
-    if view.quarter_terms(month) is None:
-        return month_key(view, month)
-    return quarter_key(view, calendar.quarter_of(month))
+    return uptime_key(view, view.period(month))
 
 
 def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditKey, CreditAmount]:
@@ -96,7 +93,7 @@ def zero_credits(view: SubscriptionView, month: date) -> list[ZeroCredit]:
         earned |= {outage_key(each[0][0]): outage_credit(view, each) for each in outages}
     earned = {key: amount for key, amount in earned.items() if start <= key.at < end}
     if promise and (closed := subscription.months.get(month)):
-        is_missed = (closed.figures.quarter or closed.figures).met is False
+        is_missed = (closed.figures.longer or closed.figures).met is False
         is_granted = period_key(view, month) in (key for key, one in granted_credits(view) if one.total)
         if (is_missed or isinstance(promise.credit, PerDay)) and not is_granted:
             earned |= period_credit(view, month, now)

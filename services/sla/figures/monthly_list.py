@@ -19,7 +19,7 @@ from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.rules_version import RULES_VERSION
-from shared.calendar import quarter_name, tzdata_version
+from shared.calendar import period_containing, tzdata_version
 from shared.terms.credit_periods import is_credit_promised, is_for_month
 
 
@@ -62,7 +62,8 @@ def _verdicts(view: SubscriptionView, month: date | None) -> Iterator[SignedVerd
     for day, closed in view.subscription.months.items():
         if month not in (None, day) or view.terms_of(day).terms.uptime is None:
             continue
-        for period, figures in (month_name(day), closed.figures), (quarter_name(day), closed.figures.quarter):
+        longer = period_containing(day, closed.figures.length).name, closed.figures.longer
+        for period, figures in (month_name(day), closed.figures), longer:
             if figures and figures.window_ms:
                 yield SignedVerdict(
                     subscription=view.subscription.subscription,

@@ -12,21 +12,21 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import MonthFigures
-from shared.calendar import add_months, local_date, month_of, quarter_name
-from shared.terms.credit_periods import is_quarter, period_dates
+from shared.calendar import add_months, local_date, month_of, period_containing
+from shared.terms.credit_periods import period_dates, period_length
 
 
 def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
-    """The figures of a month or a quarter that has had a credit. A quarter that has no verdict any more has
-    the sums of its closed months."""
-    name = quarter_name if is_quarter(period) else month_name
-    months = [closed.figures for month, closed in view.subscription.months.items() if name(month) == period]
-    if not is_quarter(period):
+    """The figures of a month, quarter or year that has had a credit. A quarter or year that has no verdict
+    any more has the sums of its closed months."""
+    length, closed = period_length(period), view.subscription.months
+    months = [one.figures for month, one in closed.items() if period_containing(month, length).name == period]
+    if length == "month":
         return months[0]
     for figures in months:
-        if figures.quarter is not None:
+        if figures.longer and figures.length == length:
             return MonthFigures(
-                **asdict(figures.quarter), terms=figures.terms, may_terminate=figures.may_terminate
+                **asdict(figures.longer), terms=figures.terms, may_terminate=figures.may_terminate
             )
     return MonthFigures(
         sum(figures.window_ms for figures in months),
@@ -40,8 +40,8 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
 
 
 def month_of_credit(credit: Credit, zone: str) -> str:
-    """The month that a credit is counted in, like "2026-11": its own, the last of its quarter, or the one in
-    which its outage began or its ticket was due."""
+    """The month that a credit is counted in, like "2026-11": its own, the last of its quarter or year, or the
+    one in which its outage began or its ticket was due."""
     return month_name(month_of_period(credit.period, zone))
 
 

@@ -79,7 +79,7 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
             months[month].months_open += 1
     for month, revision in closed.items():
         figures, promise = revision.figures, view.terms_of(month).terms.uptime
-        judged = figures.quarter or figures
+        judged = figures.longer or figures
         if promise is None or not judged.window_ms:
             continue  # its promise, its targets or its service were taken away after it was closed
         tally = months[month]
@@ -89,7 +89,7 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
         tally.down_ms += figures.down_ms
         if figures.uptime_percent is not None:
             add_count(tally.percents, figures.uptime_percent, 1)
-        if figures.quarter or view.quarter_terms(month) is None:
+        if figures.longer or view.period(month).length == "month":
             tally.periods_met += judged.met is True
             tally.periods_missed += judged.met is False
             tally.periods_unmeasured += judged.met is None

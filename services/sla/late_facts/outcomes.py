@@ -25,7 +25,7 @@ from services.sla.projections.measures.availability import (
 )
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.sla.projections.measures.credit_keys import granted_credits
-from services.sla.projections.measures.periods import ends_quarter, has_window, months_of_quarter
+from services.sla.projections.measures.periods import ends_period, has_window
 from services.sla.projections.measures.subscriptions import (
     ClosedMonth,
     MonthFigures,
@@ -36,7 +36,7 @@ from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.promises.quota import update_quota
 from services.sla.projections.promises.uptime import closes_at
 from shared import calendar
-from shared.terms.credit_periods import is_quarter, period_dates
+from shared.terms.credit_periods import read_period
 from shared.terms.versions import TermsVersions
 
 _NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
@@ -45,8 +45,8 @@ _NO_RESULTS = {
     *("account", "subscription", "ticket", "month", "year_starts_on", "credit", "cause", "period"),
     *("currency", "revision", "amount", "journal", "terms"),
     # These only lead to a result. Where they change none, nobody has gained or lost.
-    *("window_ms", "excluded_ms", "unmeasured_ms", "uptime_percent", "quarter", "calculation", "percent"),
-    *("severity", "deadline", "due_at", "at_risk_at", "at", "late_by_ms"),
+    *("window_ms", "excluded_ms", "unmeasured_ms", "uptime_percent", "quarter", "year", "calculation"),
+    *("percent", "severity", "deadline", "due_at", "at_risk_at", "at", "late_by_ms"),
     # `Outcome` has a field for each of these.
     *("down_ms", "met", "total"),
 }
@@ -154,7 +154,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
     outcomes = {}
     for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
         figures = subscription.months[month].figures if month in subscription.months else _NO_FIGURES
-        is_missed, earned = (figures.quarter or figures).met is False, frozenset(credits.get(month, ()))
+        is_missed, earned = (figures.longer or figures).met is False, frozenset(credits.get(month, ()))
         outcomes[month] = Outcome(
             is_missed, down, figures.down_ms, earned, fields=fields.get(month, frozenset())
         )
@@ -176,8 +176,6 @@ def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int
 
 def _month_of(view: SubscriptionView, period: str) -> date:
     """The month in which an outage began or a response was due, or with which a period is judged."""
-    if (dates := period_dates(period)) is None:
+    if (judged := read_period(period)) is None:
         return calendar.month_of(calendar.local_date(parse_instant(period), view.zone))
-    if is_quarter(period):
-        return next(month for month in months_of_quarter(dates[0]) if ends_quarter(view, month))
-    return dates[0]
+    return next((month for month in judged.months if ends_period(view, month)), judged.first)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-RULES_VERSION: Final = 7
+RULES_VERSION: Final = 8
 """Increase it with every change after which the same events could lead to other bytes.
 
 Instances with different rules never share partitions (docs/adr/0013): a new one waits until the last old one

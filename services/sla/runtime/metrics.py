@@ -107,8 +107,8 @@ def count_event(event: EmittedEvent) -> None:
     """Counts an event that is about to be published."""
     EVENTS.labels(type(event).__name__).inc()
     if isinstance(event, MonthClosed):
-        judged = event.quarter or event
+        judged = event.longer or event
         if judged.met is not None:
             MONTHS.labels(str(judged.met).lower()).inc()
-        elif judged.uptime_percent is None:  # else it is a month of a quarter that is judged later
+        elif judged.uptime_percent is None:  # else it is a month of a longer period that is judged later
             MONTHS.labels("unmeasured").inc()

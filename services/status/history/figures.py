@@ -1,4 +1,4 @@
-"""The figures of a component's days, months and quarters, under the base of the terms.
+"""The figures of a component's days, months and longer periods, under the base of the terms.
 
 A day shows all downtime. A month counts it as credits do: without what the terms' minimum and step of an
 outage leave out, and without standing windows. A component has no days out of service, so `whole_period`
@@ -28,12 +28,13 @@ from services.sla.projections.measures.availability import (
     month_bounds,
 )
 from services.sla.projections.measures.maintenance import maintenance_rule
-from services.sla.projections.measures.periods import ends_quarter, period_bounds
+from services.sla.projections.measures.periods import ends_period, period_bounds
 from services.sla.projections.measures.spans import join_equal
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.uptime import figures_between
 from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
+from shared.terms.rules import LONGER_PERIODS
 from shared.terms.versions import TermsVersions
 
 
@@ -46,16 +47,14 @@ def first_month_needed(terms: TermsVersions, month: date) -> date:
     """The first month that the figures of `month` may depend on, but for an outage that lasts into it."""
     periods: set[str] = {one.period for one in promises(terms)}
     periods |= {one.maintenance.limit.per for one in promises(terms) if one.maintenance.limit is not None}
-    if "year" in periods:
-        return month.replace(month=1)
-    return calendar.quarter_of(month) if "quarter" in periods else month
+    return calendar.period_containing(
+        month, next((one for one in LONGER_PERIODS if one in periods), "month")
+    ).first
 
 
 def changes_earlier_months(terms: TermsVersions) -> bool:
     """Whether what happens in a month can change what is shown of the one before."""
-    return any(
-        one.period == "quarter" or one.min_outage_minutes or one.step_minutes for one in promises(terms)
-    )
+    return any(one.period != "month" or one.min_outage_minutes or one.step_minutes for one in promises(terms))
 
 
 def first_month_changed(view: SubscriptionView, day: date) -> date:
@@ -63,8 +62,8 @@ def first_month_changed(view: SubscriptionView, day: date) -> date:
     first = calendar.month_of(view.subscription.starts_on)
     if any(one.min_outage_minutes or one.step_minutes for one in promises(view.terms)):
         return first
-    month = calendar.month_of(day)
-    return max(first, calendar.quarter_of(month)) if changes_earlier_months(view.terms) else month
+    longest = calendar.period_containing(day, view.uses.longest_period).first
+    return max(first, longest) if changes_earlier_months(view.terms) else calendar.month_of(day)
 
 
 def without_old_counts(view: SubscriptionView, month: date) -> SubscriptionView:
@@ -143,32 +142,33 @@ def judge_month(
     if (uptime := judged_by.terms.uptime) is None:
         return Month(month, figure, None, None, settled >= end)
     all_of_it = figure if counted is spans else figure_between(view, spans, month, start, min(end, until))
-    # As if it ended with this month, so that the present quarter is judged as far as it has come.
+    # As if it ended with this month, so that the present period is judged as far as it has come.
     so_far = replace(view.subscription, ends_on=calendar.next_month(calendar.month_of(today)))
     first, last = period_bounds(view, month)
     in_period = clip_spans(counted, first, min(last, until))
-    per_quarter = view.quarter_terms(month) is not None
-    has_quarter = per_quarter and ends_quarter(replace(view, subscription=so_far), month)
+    length = view.period(month).length
+    ends_longer = length != "month" and ends_period(replace(view, subscription=so_far), month)
     percent, met = figures_between(in_period, first, last, uptime)[4:]
-    met, quarter = met if has_quarter or not per_quarter else None, None
+    met, longer = met if ends_longer or length == "month" else None, None
     if (
         can_recover := met is False
         and until < last
         and _is_met_at_best(view, month, uptime, in_period, until)
     ):
         met = None
-    if has_quarter:
-        quarter = Quarter(percent, met, settled >= last, can_recover)
+    if ends_longer:
+        longer = Quarter(percent, met, settled >= last, can_recover)
     return Month(
         month,
         figure,
         str(uptime.target_percent),
-        None if quarter else met,
+        None if longer else met,
         settled >= end,
-        per_quarter=per_quarter,
-        quarter=quarter,
+        per_quarter=length != "month",
+        quarter=longer,
+        length=length,
         uncounted_ms=all_of_it.down_ms - figure.down_ms,
-        can_recover=can_recover and not quarter,
+        can_recover=can_recover and not longer,
         by_requests=uptime.measure == "requests",
         has_windows=uptime.maintenance.windows is not None,
     )

@@ -106,7 +106,7 @@ def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
 
 
 def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
-    """That of the instant's month, or of its quarter where that is judged as a whole."""
+    """That of the instant's month, or of its quarter or year where that is judged as a whole."""
     month = calendar.month_of(calendar.local_date(instant, terms.zone))
     return terms_of_month(terms.as_promised().on, month).terms.uptime
 

@@ -16,6 +16,7 @@ from typing import Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.choices import PeriodLength
 from garant.client.status.incidents import Impact, Status
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
@@ -112,7 +113,8 @@ class Day(Struct, frozen=True):
 
 
 class Quarter(Struct, frozen=True):
-    """A calendar quarter that is judged as a whole, as far as it has come. Its verdict is like a month's."""
+    """A calendar quarter or year that is judged as a whole, as far as it has come. Its verdict is like a
+    month's."""
 
     uptime_percent: str | None
     met: bool | None
@@ -122,7 +124,8 @@ class Quarter(Struct, frozen=True):
 
 class Month(Struct, frozen=True):
     """A calendar month and the uptime promised for it, if any. `met` is None where nothing was measured or
-    promised, or the promise is `per_quarter`: then the quarter's latest month has the `quarter`.
+    promised, or the promise is about a longer period. Then `per_quarter` is set, `length` says whether that
+    is a quarter or a year, and the period's latest month has its figures in `quarter`.
     `uncounted_ms` is downtime that the terms' minimum or step of an outage leaves out of `figure`.
 
     An open period is not `met` only once it would be missed even if all the rest of it were up. Until then,
@@ -140,6 +143,7 @@ class Month(Struct, frozen=True):
     can_recover: bool = False
     by_requests: bool = False
     has_windows: bool = False
+    length: PeriodLength = "quarter"
 
 
 class ConditionChange(Struct, frozen=True):

@@ -99,7 +99,7 @@ class ClaimCredit(RequestBody):
     """
 
     claim: Id
-    credit: AnyId = Field(description="That of a month or quarter need not be granted yet")
+    credit: AnyId = Field(description="That of a month, quarter or year need not be granted yet")
     author: Line
     asked_on: Day | None = Field(default=None, description="The local date of the request; by default today")
     reference: Line | None = Field(default=None, description="Where the request is, such as a ticket")

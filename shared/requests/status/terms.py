@@ -20,6 +20,7 @@ class NewTerms(BaseModel):
     effective_on: date
     major: bool = Field(description="Whether every customer is notified by email")
     terms: dict[str, Any]
+    form: int = Field(default=0, description="May be given, but the terms decide which form they need")
     built_in_applied: bool = Field(
         default=True,
         description="Whether the built-in terms applied before the first terms, which decide it for good. "

@@ -79,9 +79,11 @@ def _check_sections(sections: Mapping[str, Any]) -> Iterator[Finding]:
     yield from _check_zone(support.get("zone"), ("support", "zone"))
     for path, row in allowance_rows(support).items():
         for severity, allowance in row.items():
-            if severity in _list(support.get("always_open")) and str(allowance).endswith("bd"):
+            cause = "out_of_hours" if path[0] == "out_of_hours" else "always_open"
+            is_elapsed = cause == "out_of_hours" or severity in _list(support.get("always_open"))
+            if is_elapsed and str(allowance).endswith("bd"):
                 values = {"severity": severity, "allowance": allowance}
-                yield Finding("always_open_in_business_days", ("support", *path, severity), values)
+                yield Finding(f"{cause}_in_business_days", ("support", *path, severity), values)
 
 
 def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[str, Any]]:
@@ -145,7 +147,8 @@ def _check_support(terms: Terms) -> Iterator[Finding]:
 
 def _check_deadlines(support: SupportTerms) -> Iterator[Finding]:
     responses, resolutions = msgspec.to_builtins((support.first_response, support.resolution or {}))
-    if support.late_credit and not any(one for row in responses.values() for one in row.values()):
+    rows = [*responses.values(), *msgspec.to_builtins(support.out_of_hours or {}).values()]
+    if support.late_credit and not any(one for row in rows for one in row.values()):
         yield Finding("late_credit_without_deadline", ("support", "late_credit"))
     for deployment, row in resolutions.items():
         for severity, allowance in row.items():

@@ -11,6 +11,7 @@ import msgspec
 from msgspec import inspect
 
 from garant.events import TermsPublished, TermsPublishedV2, terms_event
+from garant.events.terms_forms import LATEST_FORM
 from garant.terms import Plan, Terms
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms.drafts.findings import Finding, find_model_check
@@ -51,10 +52,17 @@ class DraftInvalid(ValueError):
         self.mistakes = mistakes
 
 
+def without_form(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """A draft or event without its `form`, which the terms decide. A form that this release does not know
+    stays, so that it is refused."""
+    is_known = str(fields.get("form")) in map(str, range(LATEST_FORM + 1))
+    return {key: value for key, value in fields.items() if key != "form" or not is_known}
+
+
 def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
     """The event for `version`, `effective_on`, `major` and `terms`, of the type that these terms need. Raises
     DraftInvalid for an unknown key, a wrong value or a contradiction."""
-    fields = {**fields, "type": TermsPublishedV2.__name__}
+    fields = {**without_form(fields), "type": TermsPublishedV2.__name__}
     mistakes = list(_find_unknown_keys(fields, _type_of_draft(), ()))
     if isinstance(terms := fields.get("terms"), Mapping):
         terms, found = expand_shorthand(terms)

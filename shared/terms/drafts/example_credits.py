@@ -1,7 +1,7 @@
 """What one outage earns at a round price, for the figures in warnings.
 
 The SLA projection's rules decide what is credited. Only the price is applied here, for the plainest case: one
-outage from midnight, in a month of 30 days or in the quarter that ends with it, at a price that does not
+outage from midnight, in a month of 30 days or in its quarter or year, at a price that does not
 change. A test compares the amounts with the projection's.
 """
 
@@ -9,9 +9,22 @@ from __future__ import annotations
 
 from decimal import Decimal
 from fractions import Fraction
+from math import ceil
 
+from garant.choices import TERM_MONTHS
 from garant.money import round_half_up
-from garant.terms import Cap, CreditTerms, Exact, OutageTerms, PerDay, Share, StartedDay, Tier, UptimeTerms
+from garant.terms import (
+    Blocks,
+    Cap,
+    CreditTerms,
+    Exact,
+    OutageTerms,
+    PerDay,
+    Share,
+    StartedDay,
+    Tier,
+    UptimeTerms,
+)
 from garant.time import DAY, MINUTE
 from shared.terms import rules as promise_rules
 
@@ -21,8 +34,8 @@ _DAILY_RATE = Fraction(PRICE, 30)
 
 
 def period_days(uptime: UptimeTerms) -> int:
-    """The days of June, or of April to June."""
-    return 91 if uptime.period == "quarter" else 30
+    """The days of June, of April to June, or of the year."""
+    return {"month": 30, "quarter": 91, "year": 365}[uptime.period]
 
 
 def down_minutes(uptime: UptimeTerms, percent: Decimal) -> Fraction:
@@ -38,7 +51,7 @@ def shortest_long_outage(uptime: UptimeTerms, outage: OutageTerms) -> int:
 
 def tier_credit(uptime: UptimeTerms, tier: Tier) -> Decimal:
     """What a period that has reached `tier` earns."""
-    return _money(_share(tier, uptime.period))
+    return _money(_share(tier, uptime.fee_period))
 
 
 def cap_amount(uptime: UptimeTerms, cap: Cap) -> Decimal:
@@ -47,7 +60,7 @@ def cap_amount(uptime: UptimeTerms, cap: Cap) -> Decimal:
 
 
 def _share(share: Share, period: str) -> Fraction:
-    fee = PRICE * (3 if period == "quarter" else 1)
+    fee = PRICE * TERM_MONTHS[period]
     return (
         fee * Fraction(share.percent_of_fee or 0) / 100 + _DAILY_RATE * Fraction(share.hours_of_fee or 0) / 24
     )
@@ -78,7 +91,11 @@ def _uncapped_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: i
         return _money(_DAILY_RATE * Fraction(down_ms, DAY) * Fraction(rule.times))
     if isinstance(rule, PerDay):
         dates = days if down_ms > rule.longer_than_minutes * MINUTE else 0
-        return _money(dates * _share(rule, uptime.period))
+        return _money(dates * _share(rule, uptime.fee_period))
+    if isinstance(rule, Blocks):
+        allowed_ms = ceil(promise_rules.allowed_downtime(measured_ms, uptime.target_percent))
+        blocks = promise_rules.time_in_blocks(rule, allowed_ms, down_ms, down_ms) // (rule.minutes * MINUTE)
+        return _money(blocks * _share(rule, uptime.fee_period))
     lowest = promise_rules.lowest_tier(rule, measured_ms, down_ms)
     return tier_credit(uptime, lowest) if lowest else _money(Fraction(0))
 

@@ -34,6 +34,8 @@ CONTRADICTIONS = {
     "promise; write `outage: null` in this plan too",
     "always_open_in_business_days": "{allowance} is in business days, but always_open has {severity}, which "
     "runs around the clock; give it in hours, or take {severity} out of always_open",
+    "out_of_hours_in_business_days": "{allowance} is in business days, but these times run around the clock; "
+    "give it in hours, or write null for the time in first_response",
     "tier_with_both_amounts": "has both percent_of_fee and hours_of_fee; keep one",
     "tier_without_amount": "needs percent_of_fee or hours_of_fee",
     "tiers_with_same_threshold": "an earlier tier is below {below_percent} % too, and only that one would "
@@ -107,6 +109,9 @@ TRAPS = {
     + QUOTA_WARNING,
     "begins_inside_quarter": "a quarter is judged by the terms of its first day in service, so for running "
     "subscriptions the quarterly target applies from {first_quarter_on}",
+    "begins_inside_year": "a year is judged by the terms of its first day in service, so for running "
+    "subscriptions the yearly target applies from {first_year_on}. Until then each month has to meet it, "
+    "unless it belongs to a quarter or year that began under earlier terms",
     "currency_without_quota": "subscriptions in {currency}: {count}, such as {subscription}. They get no "
     "included support hours, because {currency} is not listed",
     "cap_below_tier": "at a price of {price} a month, the tier below {below_percent} % promises {before}, "
@@ -116,6 +121,11 @@ TRAPS = {
     "added up or carried over",
     "late_credit_without_cap": "grows for as long as a ticket is unanswered, also beyond the fee; add a cap "
     "to `credits`",
+    "blocks_without_cap": "grows with the downtime, also beyond the fee; add a cap to `credits`",
+    "share_of_unused": "changes only a percent_of_fee in the credit for a quarter or a year, and there is "
+    "none",
+    "cap_of_whole_period": "is a share of the fee for the whole {period}, because `share_of` does not apply "
+    "to caps. At a price of {price} a month it allows {after}",
     "worse_ticket_without_deadline": "a {severity} ticket has no deadline, although a {milder} one has",
     "plan_keeps_old_hours": "are the hours of the built-in or earlier terms, but the base has others now; to "
     "follow the base, write `week: base`",
@@ -133,6 +143,8 @@ TRAPS = {
     "events from `garant publish`. Without counts, the probes decide",
     "new_credit_cause": "these credits have the cause `response`. Programs of your own that read credits "
     "have to know it first; those written for Garant 0.2.0 refuse it",
+    "new_yearly_period": "programs of your own that read credits or closed months have to know periods like "
+    "2027, and the field `year` of MonthClosed, first",
     "new_resolution_events": "programs of your own that read deadlines from Kafka have to know the events "
     "ResolutionDue, ResolutionAtRisk, ResolutionMet, ResolutionMissed and DeadlineLifted first",
     "new_deadline_event": "a severity has no deadline, so programs of your own that read deadlines from "

@@ -23,6 +23,8 @@ def find_first_uses(terms: Terms, earlier: Sequence[Terms]) -> list[Finding]:
 def _find_uses(terms: Terms) -> Iterator[Finding]:
     if terms.uptime is not None and terms.uptime.measure == "requests":
         yield Finding("needs_request_counts", ("uptime", "measure"))
+    if terms.uptime is not None and terms.uptime.period == "year":
+        yield Finding("new_yearly_period", ("uptime", "period"))
     if (support := terms.support) is None:
         return
     if support.late_credit is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from garant.events.terms_forms import LATEST_FORM
 from garant.terms import CreditTerms, Maintenance, SupportTerms, Terms, UptimeTerms
 from shared.terms.fields.lookup import field_at
 from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
@@ -13,15 +14,17 @@ from shared.user_input.words import fold_text, nearest
 _NOT_COVERED = {
     "promises of latency or throughput": r"\b(latency|throughput|percentile|p9\d+)\b",
     "a mean over instances": r"\binstances?\b|\b(mean|average|weighted)\b(?! time)",
-    "credits by blocks of minutes": r"\b(blocks?|increments?)\b|^per (\d+ )?(minute|hour)s?$",
     "tiers that rise with repeats": r"\b(repeat|escalating|recurr|consecutive (months|periods))",
     "refunds of usage": r"\b(usage|consumption|metered)\b",
-    "yearly periods": r"^(calendar )?(year|yearly|annual|annually|12 months)( period| uptime)?$",
+    "rolling periods": r"\b(rolling|trailing)\b|^(last )?\d+ (months|days)$",
+    "periods that follow the billing cycle": r"\b(billing (cycle|month|period)|contract year)\b",
+    "downtime that counts from the customer's report": r"\b(from|since) (the )?(customer s )?(report|ticket)",
 }
 _FIELDS = {
     "support.late_credit": r"\b(late|missed|response|responses|support|ticket)\b.*\b(credit|penalt)"
     r"|\b(credit|penalt).*\b(late|missed|response|ticket)|\blate responses?\b",
     "support.resolution": r"\b(resol|restor|workaround|recovery|repair|fix\b|(mt|t)tr\b|r[tp]o\b)",
+    "support.out_of_hours": r"\b(out of|outside|after|off) (\w+ )?hours\b",
     "uptime.termination": r"\b(terminat|cancel|exit\b|chronic\b)",
     "uptime.measure": r"\b(requests?|errors?|success)\b(?! latency)",
     "uptime.maintenance.windows": r"\b(maintenance|standing|weekly) windows?\b",
@@ -50,6 +53,10 @@ def explain_key(key: str, known: Collection[str]) -> str:
     if (path := _find_field(words, known)) and words.replace(" ", "_") not in known:
         *_, home, name = path.split(".")
         return f"is not known here; write it like `{name}: {field_at(path).example}` under `{home}`"
+    if re.search(r"\b(blocks?|increments?)\b|^per (\d+ )?(minute|hour)s?$", words):
+        return "is not known here; write it like `credit: {rule: blocks, minutes: 30, percent_of_fee: 5}`"
+    if key == "form" and "effective_on" in known:
+        return f"must be at most {LATEST_FORM}; terms of a later form need a later release of Garant"
     if key in _HOMES and nearest(key, known) is None:
         return f"is not known here; it belongs under `{_HOMES[key]}`"
     # In support and quota, words like "repeat" and "usage" mean something else.
@@ -58,7 +65,7 @@ def explain_key(key: str, known: Collection[str]) -> str:
 
 
 def explain_value(at: KeyPath, value: str) -> str | None:
-    """What to tell somebody whose choice, such as `period: year`, is not covered; None for any other."""
+    """What to tell somebody whose choice, such as `period: rolling`, is not covered; else None."""
     return _explain_not_covered(_split_words(value)) if at[-1] in ("period", "measure", "rule") else None
 
 

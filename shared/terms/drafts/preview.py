@@ -16,7 +16,7 @@ from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, TermsResponse
 from garant.client.support.contacts import LIST_CONTACTS
 from garant.errors import OperatorError
 from garant.events import TermsPublished
-from garant.terms import BUILT_IN, Allowances, Interval, Plan, Terms
+from garant.terms import BUILT_IN, Interval, Plan, Terms
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms.fields import kinds
@@ -190,7 +190,7 @@ def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
 
 def request_body(draft: TermsPublished) -> dict[str, Any]:
     """A draft as the status API takes it."""
-    return {name: value for name, value in msgspec.to_builtins(draft).items() if name != "type"}
+    return {name: value for name, value in msgspec.to_builtins(draft).items() if name not in ("type", "form")}
 
 
 def _compare_section(name: str, old: Struct | None, new: Struct | None, plan: str | None) -> Iterator[Row]:
@@ -230,7 +230,7 @@ def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[Holi
 
 def _years_without_holidays(terms: Terms, years: range) -> set[int]:
     """Holidays do not matter without support, nor where all four severities run around the clock."""
-    if terms.support is None or len(set(terms.support.always_open)) == len(Allowances.__struct_fields__):
+    if terms.support is None or not terms.support.uses_hours:
         return set()
     return set(years) - {date_and_hours(holiday)[0].year for holiday in terms.support.holidays}
 

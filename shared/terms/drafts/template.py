@@ -15,7 +15,7 @@ import yaml
 from garant.events import TermsPublished, TermsPublishedV2
 from garant.terms import HolidayHours, Plan
 from garant.text import clean_text
-from shared.terms.drafts.draft_json import Draft
+from shared.terms.drafts.draft_json import Draft, without_form
 from shared.terms.drafts.shorthand import BASE, use_shorthand
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
@@ -29,7 +29,7 @@ _AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}
 
 def file_fields(draft: TermsPublished, with_shorthand: bool = False) -> dict[str, Any]:
     """A draft as a file of JSON has it."""
-    fields: dict[str, Any] = _without_ambiguity(msgspec.to_builtins(draft))
+    fields: dict[str, Any] = _without_ambiguity(without_form(msgspec.to_builtins(draft)))
     del fields["type"]
     if with_shorthand:
         use_shorthand(fields["terms"])

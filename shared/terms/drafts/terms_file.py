@@ -15,7 +15,7 @@ from msgspec import UNSET, Struct
 from garant.events import TermsPublished, TermsPublishedV3
 from garant.terms import CreditTerms, HolidayHours, Interval, Plan, PlanName, SupportTerms, Tiers
 from shared.terms.drafts.contradictions import allowance_rows, find_contradictions, find_field_contradictions
-from shared.terms.drafts.draft_json import Draft
+from shared.terms.drafts.draft_json import Draft, without_form
 from shared.terms.drafts.findings import find_model_check
 from shared.terms.drafts.not_covered import explain_key, explain_value
 from shared.terms.drafts.shorthand import expand_shorthand
@@ -35,6 +35,10 @@ from shared.user_input.yaml_text import read_file
 _VALUES_MOST = 150_000
 """More than 100 plans with 1,000 holidays each have."""
 _LONGEST = 1_000
+_CLAIM_IN_HOURS = (
+    "{!r} is read as whole days, which run from the last day of the month (or quarter, or year) and not from "
+    "the outage. Garant does not cover claims that run from the outage. If you mean days, write days"
+)
 
 
 def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
@@ -54,7 +58,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
         for key, one in _as_typed(document.root).items()
         if not document.only_holds_anchors(key, fields) or _is_misplaced_section(document, key, one)
     }
-    written = as_written(defaults) | written
+    written = as_written(defaults) | without_form(written)
     if "terms" in written:
         written["terms"], unresolved = expand_shorthand(written["terms"])
         for one in unresolved:
@@ -185,6 +189,8 @@ class _Reader:
         if written == "" and not isinstance(written, _Null) and field.if_empty:
             inherits = ", or leave it out for that of the base" if field.default is UNSET else ""
             return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
+        if field.kind is kinds.CLAIM_DAYS and values.is_in_hours(str(written)[:_LONGEST]):
+            self._document.warn(at, _CLAIM_IN_HOURS.format(written))
         if read := field.read:
             return self._read_text(written, read, at)
         match field.kind:
@@ -267,8 +273,13 @@ class _Reader:
 
     def _check_open_time(self, support: dict[str, Any], always_open: tuple[str, ...], at: KeyPath) -> None:
         for path, row in allowance_rows(support).items():
-            for severity in always_open:
-                if kinds.OPEN_TIME.search(str(row.get(severity))):
+            for severity in (one for one in row if kinds.OPEN_TIME.search(str(row[one]))):
+                if path[0] == "out_of_hours":
+                    self._refuse(
+                        (*at, *path, severity),
+                        "is in business hours, but runs around the clock; give it in plain hours",
+                    )
+                elif severity in always_open:
                     reason = f"is in business hours, but always_open has {severity}; change one of them"
                     self._refuse((*at, *path, severity), reason)
 

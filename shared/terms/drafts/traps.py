@@ -17,7 +17,7 @@ from garant.client.reading import takes_json
 from garant.terms import (
     BUILT_IN,
     BUILT_IN_UPTIME,
-    Allowances,
+    Blocks,
     CreditTerms,
     OutageTerms,
     PerDay,
@@ -35,12 +35,18 @@ from shared.terms.drafts.contradictions import allowance_rows, day_lengths, find
 from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
 from shared.terms.drafts.first_use import find_first_uses
 from shared.terms.drafts.quota_currency import find_quota_mismatch
+from shared.terms.rules import LONGER_PERIODS
 from shared.user_input.holiday_lines import date_and_hours
 from shared.user_input.unknown_keys import KeyPath
 
 _TIERS = ("uptime", "credit", "tiers")
 _LONGEST_HOURS = {"week": 7 * 24 + 1, "month": 31 * 24 + 1, "quarter": 92 * 24 + 1, "year": 366 * 24}
-_OPTIONAL_PROMISES = (("uptime", "termination"), ("support", "late_credit"), ("support", "resolution"))
+_OPTIONAL_PROMISES = (
+    ("uptime", "termination"),
+    ("support", "late_credit"),
+    ("support", "resolution"),
+    ("support", "out_of_hours"),
+)
 _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 
 
@@ -95,11 +101,11 @@ def find_date_traps(
     elif leaves_gap and _promises(terms) != _promises(BUILT_IN):
         values = {"effective_on": effective_on, "target_percent": BUILT_IN_UPTIME.target_percent}
         found.append(Finding("built_in_terms_apply_before", path, values))
-    quarter = calendar.quarter_of(effective_on)
-    is_quarterly = any(one.uptime and one.uptime.period == "quarter" for one in terms.of_all_plans())
-    if is_quarterly and effective_on != quarter and (since is None or effective_on > since):
-        values = {"first_quarter_on": calendar.add_months(quarter, 3)}
-        found.append(Finding("begins_inside_quarter", path, values))
+    for length in LONGER_PERIODS:
+        period = calendar.period_containing(effective_on, length)
+        is_used = any(one.uptime and one.uptime.period == length for one in terms.of_all_plans())
+        if is_used and effective_on != period.first and (since is None or effective_on > since):
+            found.append(Finding(f"begins_inside_{length}", path, {f"first_{length}_on": period.end}))
     return found
 
 
@@ -114,6 +120,7 @@ def _check_sections(terms: Terms) -> Iterator[Finding]:
     yield from _check_zone(terms.zone, ("zone",))
     if (uptime := terms.uptime) is not None:
         yield from _check_uptime(uptime)
+        yield from _check_shares(uptime, terms.credits)
         if terms.outage is not None:
             yield from _check_outage(uptime, terms.outage, terms.credits)
         if isinstance(uptime.credit, Tiers) and uptime.credit.tiers:
@@ -162,6 +169,24 @@ def _check_uptime(uptime: UptimeTerms) -> Iterator[Finding]:
             yield Finding("limit_of_nothing", path)
         elif limit.hours >= _LONGEST_HOURS[limit.per]:
             yield Finding("limit_never_reached", path, {"hours": limit.hours, "per": limit.per})
+
+
+def _check_shares(uptime: UptimeTerms, credits: CreditTerms) -> Iterator[Finding]:
+    if isinstance(uptime.credit, Blocks) and all(cap.per == "outage" for cap in credits.caps):
+        yield Finding("blocks_without_cap", ("uptime", "credit"))
+    if uptime.share_of == "period":
+        return
+    if uptime.period == "month" or not _has_percentage(uptime.credit):
+        yield Finding("share_of_unused", ("uptime", "share_of"))
+        return
+    for index, cap in enumerate(credits.caps):
+        if cap.per == "period" and cap.percent_of_fee:
+            values = {
+                "period": uptime.period,
+                "price": example.PRICE,
+                "after": example.cap_amount(uptime, cap),
+            }
+            yield Finding("cap_of_whole_period", ("credits", "caps", index), values)
 
 
 def _check_outage(uptime: UptimeTerms, outage: OutageTerms, credits: CreditTerms) -> Iterator[Finding]:
@@ -243,7 +268,8 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
         at_once = [name for name, one in row.items() if one and not minutes_of_allowance(one, support)]
         yield from (Finding("allowance_of_nothing", (*path, one)) for one in at_once)
         for worse, milder in pairwise(row):
-            if row[milder] is None or milder in at_once:
+            has_usual_time = at[0] == "out_of_hours" and row[worse] is None
+            if row[milder] is None or milder in at_once or has_usual_time:
                 continue
             values = {"severity": worse, "milder": milder}
             # More minutes around the clock can pass sooner than fewer of open time.
@@ -267,13 +293,18 @@ def _check_unused(terms: Terms) -> Iterator[Finding]:
         credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):
             yield Finding("credits_unused", path, {}, owner)
-        elif credits.fee == "twelfth" and not any(map(_has_percentage, some)):
+        elif credits.fee == "twelfth" and not any(_has_percentage(*_list_rules(one)) for one in some):
             yield Finding("twelfth_unused", (*path, "fee"), {}, owner)
 
 
-def _has_percentage(terms: Terms) -> bool:
+def _list_rules(terms: Terms) -> tuple[object, ...]:
+    """The parts of the terms that can name a share of the fee; None where the terms lack one."""
     rule, late = terms.uptime and terms.uptime.credit, terms.support and terms.support.late_credit
-    shares = (rule, *getattr(rule, "tiers", ()), late, *terms.credits.caps)
+    return rule, late, *terms.credits.caps
+
+
+def _has_percentage(*rules: object) -> bool:
+    shares = (one for rule in rules for one in getattr(rule, "tiers", [rule]))
     return any(getattr(one, "percent_of_fee", None) is not None for one in shares)
 
 
@@ -312,7 +343,7 @@ def _check_plan_hours(terms: Terms, earlier: Sequence[Terms]) -> Iterator[Findin
         own, path = plan.support, ("plans", name, "support")
         if not own or own.zone not in (None, base.zone) or sum(day_lengths(own.week)) == 7 * 24 * 60:
             continue  # another office, or one that never closes
-        if set(own.always_open) == set(Allowances.__struct_fields__):
+        if not own.uses_hours:
             continue
         if own.week in old_weeks:
             yield Finding("plan_keeps_old_hours", (*path, "week"), {}, name)

@@ -283,7 +283,9 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "percent_of_fee": Description(
             kinds.PERCENT, "this much of the fee", input_name="block_fee", label="credit_per_block"
         ),
-        "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours", input_name="block_hours"),
+        "hours_of_fee": Description(
+            kinds.HOURS_OF_FEE, "the fee for so many hours", input_name="block_hours"
+        ),
         "beyond_allowance": Description(
             kinds.YES_OR_NO, "true: only downtime above what the target allows counts", example="true"
         ),
@@ -504,7 +506,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
     },
     model.Claim: {
         "within_days": Description(
-            kinds.DAYS,
+            kinds.CLAIM_DAYS,
             "after the last day of the period or outage; null: at any time",
             synonyms={None: ("null", "none", "any time", "anytime", "at any time")},
             if_empty="write a number of days, or null for any time",

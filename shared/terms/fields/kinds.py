@@ -187,6 +187,7 @@ WHOLE_PERCENT = ValueKind(values.read_whole_percent)
 MINUTES = ValueKind(values.read_minutes)
 HOURS = ValueKind(values.read_hours, form_most=8_760)
 DAYS = ValueKind(values.read_days)
+CLAIM_DAYS = ValueKind(values.read_days)
 COUNT = ValueKind(read_whole_number)
 GRACE_MINUTES = ValueKind(values.read_minutes, form_most=1_440)
 DAY_LENGTH = ValueKind(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from garant.terms import (
+    Blocks,
     Cap,
     CreditTerms,
     Exact,
@@ -18,6 +19,7 @@ from garant.terms import (
     UptimeTerms,
 )
 from garant.time import MINUTE
+from shared.terms.rules import LONGER_PERIODS
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Paragraph, Table
@@ -43,20 +45,28 @@ def describe_uptime_credit(
         case Exact():
             yield locale.paragraph("uptime_credit", "exact", missed=missed, fee=_exact_fee(locale, rule))
         case PerDay():
-            fee = _share(locale, rule, uptime.period)
+            fee = _share(locale, rule, uptime.fee_period)
             missed = locale.text("even_if_met") if rule.even_if_met else missed
             longer = _longer_than(locale, rule.longer_than_minutes)
             yield locale.paragraph("uptime_credit", "per_day", missed=missed, fee=fee, longer=longer)
+        case Blocks():
+            fee, length = _share(locale, rule, uptime.fee_period), locale.minutes(rule.minutes)
+            variant = "blocks_beyond" if rule.beyond_allowance else "blocks"
+            yield locale.paragraph("uptime_credit", variant, missed=missed, fee=fee, length=length)
         case Tiers():
             yield Table(
                 "uptime_credit",
                 locale.text("uptime_credit_tiers", missed=missed),
                 (locale.text("head_uptime"), locale.text("head_credit")),
-                tuple(_tier_row(locale, tier, uptime.period) for tier in _falling_tiers(rule)),
+                tuple(_tier_row(locale, tier, uptime.fee_period) for tier in _falling_tiers(rule)),
             )
+    if uptime.fee_period != uptime.period and any(one.percent_of_fee is not None for one in _shares(uptime)):
+        yield locale.paragraph("mean_fee", period=period)
     if outage is not None:
         longer = _longer_than(locale, outage.longer_than_ms // MINUTE)
         yield locale.paragraph("once", "tiers" if isinstance(rule, Tiers) else "", longer=longer)
+        if isinstance(rule, Blocks) and rule.beyond_allowance:
+            yield locale.paragraph("allowance_used")
     yield from state_options(locale, "uptime_credit", uptime)
 
 
@@ -123,21 +133,26 @@ def describe_settlement(
     yield locale.paragraph("at_end", credits.at_end)
 
     rule = uptime and uptime.credit
-    of_uptime = rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay) else ()
-    shares: list[tuple[str, Share]] = [(_period(uptime), one) for one in of_uptime]
+    of_uptime = _shares(uptime) if uptime else ()
+    shares = [(uptime.fee_period if uptime else "", one) for one in of_uptime]
     shares += [("month", late_credit)] if late_credit else []
     shares += _caps_by_span(credits, uptime, outage).items()
     has_hours = any(one.hours_of_fee is not None for _, one in shares)
     if credits.fee != "price" or has_hours or outage or isinstance(rule, StartedDay | Exact):
         yield locale.paragraph("daily_fee")
     spans = {span for span, one in shares if one.percent_of_fee is not None}
-    if spans - {"quarter", "term"}:
+    if spans - {*LONGER_PERIODS, "term"}:
         yield locale.paragraph("period_fee", f"{credits.fee}_month")
-    if "quarter" in spans:
-        yield locale.paragraph("period_fee", f"{credits.fee}_quarter")
+    for length in spans.intersection(LONGER_PERIODS):
+        yield locale.paragraph("period_fee", f"{credits.fee}_{length}")
     if any(one.hours_of_fee is not None for one in of_uptime):
-        yield locale.paragraph("hourly_fee", "first_day" if isinstance(rule, Tiers) else "", period=period)
+        yield locale.paragraph("hourly_fee", "" if isinstance(rule, PerDay) else "first_day", period=period)
     yield from state_options(locale, "credits", credits)
+
+
+def _shares(uptime: UptimeTerms) -> tuple[Share, ...]:
+    rule = uptime.credit
+    return rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay | Blocks) else ()
 
 
 def _period(uptime: UptimeTerms | None) -> str:
@@ -147,7 +162,7 @@ def _period(uptime: UptimeTerms | None) -> str:
 def _caps_by_span(
     credits: CreditTerms, uptime: UptimeTerms | None, outage: OutageTerms | None
 ) -> dict[str, Cap]:
-    """The caps that have an effect, by "outage", "month", "quarter", "term" or "12-months"."""
+    """The caps that have an effect, by "outage", the length of the period, "term" or "12-months"."""
     caps = (cap for cap in credits.caps if outage or cap.per != "outage")
     return {_period(uptime) if cap.per == "period" else cap.per: cap for cap in caps}
 

@@ -23,9 +23,13 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
     always = [name for severity, name in locale.severity_names.items() if severity in support.always_open]
     if len(always) == len(locale.severity_names):
         yield locale.paragraph("clock", "always")
+    else:
+        severities = locale.listing([locale.text("quoted", name=name) for name in always])
+        yield locale.paragraph("clock", "mixed" if always else "open", severities=severities)
+    if not support.uses_hours:
         return
-    severities = locale.listing([locale.text("quoted", name=name) for name in always])
-    yield locale.paragraph("clock", "mixed" if always else "open", severities=severities)
+    if support.out_of_hours is not None:
+        yield _deadlines(locale, "closed_response", support.out_of_hours, locale.text("allowance_usual"))
     allowances = {one for severity in locale.severity_names for one in support.allowances(severity)}
     if any(one.endswith("bd") for one in allowances - {NEXT_BUSINESS_DAY}):
         yield locale.paragraph("business_day", length=locale.minutes(support.business_day_minutes))
@@ -51,9 +55,12 @@ def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     yield from state_options(locale, "quota", quota)
 
 
-def _deadlines(locale: TermsLocale, kind: str, rows: FirstResponseTerms) -> Table:
+def _deadlines(locale: TermsLocale, kind: str, rows: FirstResponseTerms, if_null: str = "") -> Table:
     cloud, on_premises = (
-        [locale.allowance(getattr(row, severity)) for severity in locale.severity_names]
+        [
+            (not (one := getattr(row, name)) and if_null) or locale.allowance(one)
+            for name in locale.severity_names
+        ]
         for row in (rows.cloud, rows.on_premises)
     )
     columns = {kind: cloud} if cloud == on_premises else {"cloud": cloud, "on_premises": on_premises}

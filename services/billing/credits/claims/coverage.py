@@ -2,7 +2,7 @@
 
 A customer asks about a period or an outage, not about an id. So a claim counts for a credit that was not
 granted yet, and for one that takes the place of the claimed one: a correction has moved the outage's start,
-a change of plan has turned months into a quarter, or another ticket now completes a series of late responses.
+a change of plan has turned months into a year, or another ticket now completes a series of late responses.
 """
 
 from __future__ import annotations

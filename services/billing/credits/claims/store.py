@@ -35,7 +35,7 @@ class Claim(Struct, frozen=True):
 
 def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone: str, clock: Clock) -> bool:
     """Lets invoices deduct a credit that had to be claimed, with all its later revisions, unless a daily
-    limit holds it. The claim for a month or quarter that has no credit yet waits for it.
+    limit holds it. The claim for a period that has no credit yet waits for it.
 
     Returns False where the same key recorded the same claim before. Raises NotFound, Conflict where the key
     was used for something else, and InvalidRequest where the claim is late, or the credit waits for none.
@@ -55,8 +55,8 @@ def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone
             claim.credit != f"{subscription}/uptime/{period}" or not period_dates(period)
         ):
             raise NotFound(
-                f"no credit {claim.credit} of {subscription}; see `garant credit claimable`. Only a month or "
-                f"quarter can be claimed before its credit is granted, as in "
+                f"no credit {claim.credit} of {subscription}; see `garant credit claimable`. Only a month, "
+                f"quarter or year can be claimed before its credit is granted, as in "
                 f"{subscription}/uptime/{today:%Y-%m}"
             )
         period = period if balance is None else balance.period

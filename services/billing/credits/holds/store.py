@@ -20,7 +20,7 @@ from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import put_closed_months
 from services.billing.tables import MAX_IN_QUERY, credit_reviews, ledger_entries
-from shared.calendar import quarter_name
+from shared.calendar import period_containing
 from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
 
 log = structlog.get_logger()
@@ -65,14 +65,14 @@ def store_closed_months(
 ) -> None:
     """Stores closed months with `put_closed_months`. Their figures may hold a credit, or lift its hold."""
     closed = list(closed)
-    credits = {_credit_of(event) for event in closed if (event.quarter or event).met is False}
+    credits = {_credit_of(event) for event in closed if (event.longer or event).met is False}
     with write_transaction(engine) as connection:
         put_closed_months(connection, closed, credits_partition, credits_offset)
         update_reviews(connection, credits, clock)
 
 
 def _credit_of(event: MonthClosed) -> str:
-    period = quarter_name(date.fromisoformat(f"{event.month}-01")) if event.quarter else event.month
+    period = period_containing(date.fromisoformat(f"{event.month}-01"), event.length).name
     return f"{event.subscription}/uptime/{period}"
 
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from msgspec import json
 from sqlalchemy import Connection, select
 
-from garant.events import Credit, QuarterFigures
+from garant.events import Credit
+from services.billing.subscriptions.closed_months import ENDS_LONGER_PERIOD, read_longer_period
 from services.billing.tables import closed_months
-from shared.calendar import day_start, quarter_name
+from shared.calendar import day_start
 from shared.figures.gaps import read_basis
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, measured_time
@@ -22,7 +22,7 @@ from shared.terms.versions import TermsVersions
 
 
 class _Period(NamedTuple):
-    """The time of a closed month or quarter (ms). `measured_ms` is without `excluded_ms`."""
+    """The time of a closed period (ms). `measured_ms` is without `excluded_ms`."""
 
     measured_ms: int
     excluded_ms: int
@@ -56,13 +56,13 @@ def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersio
 
 
 def _read_periods(connection: Connection, credits: Sequence[Credit]) -> dict[tuple[str, str], _Period]:
-    """The missed months and the quarters of the credits' subscriptions, by subscription and period."""
+    """The missed months and longer periods of the credits' subscriptions, by subscription and period."""
     c, periods = closed_months.c, {}
     query = select(closed_months).where(c.subscription.in_({one.subscription for one in credits}))
-    for row in connection.execute(query.where(c.met.is_(False) | c.quarter.is_not(None)).order_by(c.month)):
-        if row.quarter is not None:
-            one = json.decode(row.quarter, type=QuarterFigures)
-            periods[row.subscription, quarter_name(row.month)] = _Period(
+    for row in connection.execute(query.where(c.met.is_(False) | ENDS_LONGER_PERIOD).order_by(c.month)):
+        if longer := read_longer_period(row):
+            period, one = longer
+            periods[row.subscription, period.name] = _Period(
                 measured_time(one, with_excluded=False), one.excluded_ms, one.unmeasured_ms, one.down_ms
             )
         elif row.unmeasured_ms is not None:

@@ -28,7 +28,7 @@ from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_inv
 from shared.calendar import month_of, next_month
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
-from shared.terms.credit_periods import credit_day, is_quarter, period_dates, split_credit_id
+from shared.terms.credit_periods import credit_day, fee_length, period_dates, period_length, split_credit_id
 from shared.user_input.words import spellings
 
 _DAY = timedelta(days=1)
@@ -362,10 +362,9 @@ def describe_credit(
         text = line.credit or ""
     elif line.cause == "outage":
         text = locale.text("line_outage", day=locale.day(day))
-    elif is_quarter(period):
-        text = locale.text("line_uptime_quarter", quarter=locale.quarter(day))
     else:
-        text = locale.text("line_uptime", month=locale.month(day))
+        length = period_length(period)
+        text = locale.text(f"line_uptime_{length}", period=locale.calendar_period(day, length))
     if line.kind == "taken-back":
         return text, locale.text("taken_back")
     calculation = credit.get("calculation", {})
@@ -397,7 +396,8 @@ def _describe_cap(cap: Mapping[str, str], currency: str, locale: Locale) -> str:
     """How a cap gives the amount. The amount before the cap is left out: it can change without a revision."""
     span = cap["per"]
     if span == "period":
-        span = "month" if str(next_month(date.fromisoformat(cap["from"]))) == cap["until"] else "quarter"
+        days = (date.fromisoformat(cap["until"]) - date.fromisoformat(cap["from"])).days
+        span = "month" if days <= 31 else "quarter" if days <= 92 else "year"
     text = locale.text(f"capped_{span}", limit=locale.money(cap["limit"], currency))
     used = locale.money(cap["used"], currency)
     return locale.text("cap_used", capped=text, used=used) if Decimal(cap["used"]) else text
@@ -413,7 +413,7 @@ def _describe_rate(calculation: Mapping[str, Any], period: str, currency: str, l
         key = "hours_per_day" if days > 1 else "hours_of_fee"
         return locale.text(key, n=calculation["hours_of_fee"], days=days)
     if "percent_of_fee" in calculation:
-        key = "percent_of_quarter" if is_quarter(period) else "percent_of_fee"
+        key = f"percent_of_{fee_length(period, calculation)}"
         key += "_named" if "fee" in calculation else ""
         fee = money(locale, round_half_up(Fraction(calculation.get("fee", 0)) * 100), currency)
         share = locale.text(key, n=locale.decimal(calculation["percent_of_fee"]), fee=fee)

@@ -76,7 +76,7 @@ def _read_statuses(request: RequestContext) -> tuple[str, ...]:
 
 @SCREEN.post("/claim", Role.BILLING)
 def claim_ahead(request: StaffRequest) -> Response:
-    """Records a claim for a month or quarter whose credit may not be granted yet."""
+    """Records a claim for a month, quarter or year whose credit may not be granted yet."""
     form = request.form
     subscription, period = form.id("subscription"), form.line("period").upper()
     if (dates := period_dates(period)) is None:

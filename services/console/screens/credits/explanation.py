@@ -27,7 +27,7 @@ from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
 from shared.locations.monitors import REPORTED_BY
-from shared.terms.credit_periods import is_quarter
+from shared.terms.credit_periods import fee_length
 from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0
@@ -58,7 +58,7 @@ def _read_sum(request: PageContext, credit: Credit, found: Explanation | None) -
     days = calculation.get("days")
     lines = []
     for number, step in enumerate(calculation_steps(credit)):
-        if "ticket" in calculation or "dates" in calculation:
+        if calculation.keys() & {"ticket", "dates", "every_ms"}:
             what, how = _describe_occasion(request, credit, number)
         else:
             what, how = _describe_day(request, credit, number) if days else _describe_rule(request, credit)
@@ -91,7 +91,8 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
         yield line(locale.text("sum_used"), "", f"-{cap['used']}")
 
 
-def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str) -> Sum:
+def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str, months: int = 1) -> Sum:
+    """The days that make up a fee, and its mean where that is taken over several `months`."""
     locale, lines = request.locale, []
     for one in fee:
         price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
@@ -102,17 +103,27 @@ def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str) -> Su
             how = locale.text("fee_of_billing_period", rate=rate, day=locale.short_day(one.billed_from))
         what = f"{locale.short_day(one.first)} – {locale.short_day(one.last)}"
         lines.append(SumLine(what, how, locale.decimal(format_fraction(Fraction(one.exact)))))
-    return Sum(lines, locale.decimal(format_fraction(sum((Fraction(one.exact) for one in fee), Fraction(0)))))
+    total = sum((Fraction(one.exact) for one in fee), Fraction(0))
+    exact, mean = (locale.decimal(format_fraction(one)) for one in (total, total / months))
+    return Sum(lines, exact, [SumLine(locale.text("fee_mean"), f"{exact} / {months}", mean)] * (months > 1))
 
 
 def _describe_occasion(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
-    """Describes the share that a late response earns, or one date with an outage."""
+    """Describes the share that a late response earns, the blocks of downtime, or one date with an outage."""
     locale, calculation = request.locale, credit.calculation
     what, times = locale.text("sum_late"), None
     if dates := calculation.get("dates"):
         what = locale.text("credit_for_outage", day=locale.short_day(date.fromisoformat(dates[index])))
     elif every_ms := calculation.get("every_ms"):
         what, times = locale.text("sum_late_every", time=locale.duration(every_ms)), calculation["times"]
+        if calculation["rule"] == "blocks":
+            lengths = {
+                "block": every_ms,
+                "time": calculation["in_blocks_ms"],
+                "allowed": calculation.get("allowed_ms", 0),
+            }
+            key = "sum_blocks_beyond" if "allowed_ms" in calculation else "sum_blocks"
+            what = locale.text(key, **{name: locale.duration(ms) for name, ms in lengths.items()})
     return what, _describe_share(request, calculation, credit.currency, times)
 
 
@@ -159,7 +170,7 @@ def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
     percent = locale.percent(calculation["percent_of_fee"])
     uptime = locale.percent(calculation["uptime_without_longer_cuts_percent"])
     fee = _format_fee(request, Fraction(calculation["fee"]), credit.currency)
-    what = "sum_tier_quarter" if is_quarter(credit.period) else "sum_tier"
+    what = f"sum_tier_{fee_length(credit.period, calculation)}"
     return locale.text(what, percent=percent, uptime=uptime), f"{fee} × {percent}"
 
 
@@ -212,11 +223,12 @@ def add_explanation(
     path = request.request.url.path
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
+    months = (found.credit if found else event).calculation.get("mean_of_months", 1)
     return {
         "record": record,
         "event": event,
         "sum": _read_sum(request, found.credit if found else event, found),
-        "fee": _read_fee(request, found.fee if found else (), event.currency),
+        "fee": _read_fee(request, found.fee if found else (), event.currency, months),
         "cap_fee": _read_fee(request, found.cap.fee if found and found.cap else (), event.currency),
         "rounded": format_amount(event.total),
         "task": task,

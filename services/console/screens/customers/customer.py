@@ -22,9 +22,10 @@ from garant.client.billing.subscriptions import (
     LIST_SUBSCRIPTIONS,
     ComingChange,
     MonthResponse,
-    QuarterResponse,
+    PeriodResponse,
     SubscriptionEventResponse,
     SubscriptionResponse,
+    YearResponse,
 )
 from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
 from garant.client.status.account_month import LIST_CONSEQUENCES
@@ -42,6 +43,7 @@ from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of
+from shared.figures.month_wording import name_period
 from shared.locales.postal_address import format_address
 from shared.user_input.countries import country_names, list_missing_parts
 
@@ -80,7 +82,8 @@ class SubscriptionDetails(Struct, frozen=True):
     """What will change, and when."""
     targets: list[tuple[str, str | None]]
     """Each with its state, if that is down."""
-    quarters: list[tuple[str, QuarterResponse]] = []
+    quarters: list[tuple[str, PeriodResponse]] = []
+    """The quarters and years that were judged as a whole, each with its name."""
     """Those that are judged as a whole, each with its name."""
 
 
@@ -242,9 +245,14 @@ def _details(
         quota=next((one for one in found.quotas if one.subscription == id), None),
         months=list(dropwhile(lambda month: month.figures is None, months)),
         quarters=[
-            (request.locale.quarter(date.fromisoformat(f"{month}-01")), one.quarter)
-            for month, one in figures.items()
-            if one.quarter
+            (
+                name_period(
+                    longer.year if isinstance(longer, YearResponse) else longer.quarter, request.locale
+                ),
+                longer,
+            )
+            for one in figures.values()
+            if (longer := one.year or one.quarter)
         ],
         coming=list(_describe_coming(request, subscription)),
         targets=[(target, states.get(target)) for target in subscription.targets],

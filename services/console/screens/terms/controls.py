@@ -43,6 +43,7 @@ _TEXTS = {
     kinds.PERCENTAGES: field_values.PERCENTAGES,
     kinds.HOLIDAYS: field_values.HOLIDAYS,
     kinds.CURRENCY: field_values.CURRENCY,
+    kinds.CLAIM_DAYS: field_values.CLAIM_DAYS,
 }
 _SHARE = ("percent_of_fee", "hours_of_fee")
 

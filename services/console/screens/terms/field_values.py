@@ -21,6 +21,7 @@ from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.holiday_lines import Holiday, find_order, format_holiday, read_holiday
 from shared.user_input.numbers import read_currency, read_whole_number
+from shared.user_input.terms_values import is_in_hours, read_days
 
 Number = TypeVar("Number", int, Decimal)
 
@@ -198,3 +199,14 @@ HOLIDAYS = Kind(_read_holidays, _write_holidays)
 CURRENCY = Kind(_read_currency)
 ZONE = Kind(partial(_read_name, most=field_at("zone").max_length))
 NAME = Kind(partial(_read_name, most=200), _in_one_line)
+
+
+def _read_claim_days(typed: str) -> int:
+    if is_in_hours(typed):
+        raise _Refused("claim_in_hours")
+    return _read_number(
+        typed, read_days, *field_at("credits.claim").parts["within_days"].bounds, "form_number"
+    )
+
+
+CLAIM_DAYS = Kind(_read_claim_days)

@@ -70,7 +70,7 @@ def _figures(results: Results) -> dict[str, object]:
     for (subscription, name), month in results.months.items():
         if month.window_ms:
             times = month.window_ms, month.excluded_ms, month.unmeasured_ms, month.down_ms
-            verdict = month.uptime_percent, month.met, month.quarter, month.may_terminate
+            verdict = month.uptime_percent, month.met, month.quarter, month.year, month.may_terminate
             figures[f"month {name} of {subscription}"] = times, verdict
     for ticket, resolution in results.resolutions.items():
         figures[f"resolution of ticket {ticket}"] = type(resolution), resolution.due_at

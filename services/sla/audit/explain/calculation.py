@@ -13,7 +13,7 @@ from garant.events import Credit
 from garant.money import format_amount, round_half_up
 from services.sla.audit.format_values import format_fraction
 from shared.locales.durations import format_duration
-from shared.terms.credit_periods import is_quarter
+from shared.terms.credit_periods import period_length
 
 _CAP_SCOPES = {
     "outage": "one outage",
@@ -46,8 +46,8 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
             )
         case "exact":
             return tuple(_part_of_day(credit, day) for day in calculation["days"])
-        case "late-response":
-            return (_late_response(credit),)
+        case "late-response" | "blocks":
+            return (_repeated_share(credit),)
         case "per-day" if "fee" in calculation:
             return tuple(_percent(credit, f"an outage on {day}") for day in calculation["dates"])
         case "per-day":
@@ -58,8 +58,7 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
             return (_hours(credit, f"uptime {uptime} %, at the rate of {day['date']}", day),)
         case "tiers":
             fee, percent = Fraction(calculation["fee"]), Fraction(calculation["percent_of_fee"])
-            period = "quarter" if is_quarter(credit.period) else "month"
-            what = f"{calculation['percent_of_fee']} % of the {period}'s fee"
+            what = f"{calculation['percent_of_fee']} % of {_name_fee(credit)}"
             uptime = calculation["uptime_without_longer_cuts_percent"]
             how = f"uptime {uptime} %, fee {credit.currency} {fee}"
             if calculation.get("fee_basis") == "twelfth":
@@ -103,15 +102,27 @@ def _hours(credit: Credit, reason: str, day: dict[str, Any]) -> CalculationStep:
 def _percent(credit: Credit, reason: str) -> CalculationStep:
     fee, percent = Fraction(credit.calculation["fee"]), credit.calculation["percent_of_fee"]
     return CalculationStep(
-        f"{percent} % of the {'quarter' if is_quarter(credit.period) else 'month'}'s fee for {reason}",
+        f"{percent} % of {_name_fee(credit)} for {reason}",
         f"fee {credit.currency} {fee} x {percent} %",
         str(fee * Fraction(percent) / 100),
     )
 
 
-def _late_response(credit: Credit) -> CalculationStep:
+def _name_fee(credit: Credit) -> str:
+    mean = "mean monthly " if "mean_of_months" in credit.calculation else ""
+    return f"the {period_length(credit.period)}'s {mean}fee"
+
+
+def _repeated_share(credit: Credit) -> CalculationStep:
+    """Returns the step for a late response, or for the blocks of a period's downtime."""
     calculation, every_ms = credit.calculation, credit.calculation.get("every_ms")
     reason = f"each full {format_duration(every_ms)} late" if every_ms else "the late response"
+    if (down_ms := calculation.get("in_blocks_ms")) is not None:
+        allowed_ms = calculation.get("allowed_ms")
+        beyond = "" if allowed_ms is None else f" beyond the {format_duration(allowed_ms)} allowed"
+        reason = (
+            f"each full {format_duration(every_ms or 0)} in {format_duration(down_ms)} of downtime{beyond}"
+        )
     once = _percent(credit, reason) if "fee" in calculation else _hours(credit, reason, *calculation["days"])
     times = f" x {calculation['times']}" if every_ms else ""
     return CalculationStep(once.what, once.how + times, calculation["exact"])

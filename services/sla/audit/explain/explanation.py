@@ -98,14 +98,14 @@ class Explanation(Struct, frozen=True):
     promise: Promise
     starts_at: Instant
     ends_at: Instant
-    """Of the outage, or of the month's or quarter's part in the service window; of a ticket, its deadline."""
+    """Of the outage, or of the period's part in the service window; of a ticket, its deadline."""
     down_ms: int
     is_ongoing: bool
     """Whether the outage had not ended yet when the credit was granted."""
     counted_ms: int
     """The part of `down_ms` that this credit is for."""
     figures: MonthFigures | None
-    """Those of the month or quarter; None for an outage or a ticket."""
+    """Those of the period; None for an outage or a ticket."""
     target_periods: tuple[TargetPeriod, ...]
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
@@ -124,7 +124,7 @@ class Explanation(Struct, frozen=True):
     replay_notes: tuple[str, ...] = ()
     """Why no checkpoint was used, and what the replay found out about them; sentences for people."""
     measured_ms: int = 0
-    """The time of the month or quarter that its uptime is a share of."""
+    """The time of the period that its uptime is a share of."""
     forgiven_ms: int = 0
     """Downtime that is not in `down_ms`, because of the terms' minimum or step of an outage."""
     stated_times: tuple[StatedTime, ...] = ()

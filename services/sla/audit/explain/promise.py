@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from garant.terms import (
     BUILT_IN,
+    Blocks,
     Exact,
     LateCredit,
     Maintenance,
@@ -13,6 +14,7 @@ from garant.terms import (
     StartedDay,
     Terms,
     Tiers,
+    UptimeRule,
     UptimeTerms,
 )
 from shared.locales.locale import Language
@@ -123,13 +125,13 @@ def _describe_late_credit(rule: LateCredit) -> dict[str, str]:
     return {"credited": credited, "credit": _describe_share(rule, "month")}
 
 
-def _describe_share(share: PerDay | LateCredit, period: str) -> str:
+def _describe_share(share: Blocks | PerDay | LateCredit, period: str) -> str:
     if share.hours_of_fee is None:
         return f"{share.percent_of_fee} % of the {period}'s fee"
     return f"the price of {share.hours_of_fee} h"
 
 
-def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, uptime: UptimeTerms) -> str:
+def _describe_rule(rule: UptimeRule, uptime: UptimeTerms) -> str:
     match rule:
         case StartedDay():
             return "one day's price for each 24 hours begun"
@@ -138,11 +140,15 @@ def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, uptime: UptimeTerm
         case PerDay():
             longer = f"an outage of more than {rule.longer_than_minutes} min"
             even = ", even if the promise was kept" if rule.even_if_met else ""
-            return f"{_describe_share(rule, uptime.period)} for each day with {longer}{even}"
+            return f"{_describe_share(rule, uptime.fee_period)} for each day with {longer}{even}"
+        case Blocks():
+            beyond = " beyond what the promise allows" if rule.beyond_allowance else ""
+            share = _describe_share(rule, uptime.fee_period)
+            return f"{share} for each full {rule.minutes} min of downtime{beyond}"
         case Tiers() if any(tier.hours_of_fee is not None for tier in rule.tiers):
             return "a part of the fee by the uptime reached"
         case Tiers():
-            return f"a percentage of the {uptime.period}'s fee by the uptime reached"
+            return f"a percentage of the {uptime.fee_period}'s fee by the uptime reached"
 
 
 def _describe_maintenance(rule: Maintenance) -> str:

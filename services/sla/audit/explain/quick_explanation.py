@@ -162,6 +162,6 @@ def _restore_credit(
 
 
 def _begin(credit: Credit) -> int:
-    """When the outage or, in UTC, the month or quarter of a credit begins (ms)."""
+    """When the outage or, in UTC, the period of a credit begins (ms)."""
     dates = period_dates(credit.period)
     return parse_instant(credit.period) if dates is None else day_start(dates[0], "UTC")

@@ -18,9 +18,10 @@ from services.sla.projections.measures.credit_amounts import CreditAmount, no_cr
 from services.sla.projections.measures.credit_keys import (
     CreditKey,
     granted_like,
+    longer_credits,
     month_key,
     outage_key,
-    quarter_key,
+    uptime_key,
 )
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.sorted_dict import keys_since, set_by_key
@@ -92,7 +93,6 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
 
     months: list[MonthClosed | Credit] = []
     periods: dict[CreditKey, CreditAmount] = {}
-    quarters: dict[date, CreditAmount] = {}
     uses = view.cache.get(TermsUse) or view.uses  # every month asks, so a call is saved
     for month, figures, shortfall in review.months:
         closed = subscription.months[month]
@@ -102,12 +102,12 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
             closed.revision, closed.figures = closed.revision + 1, figures
             months.append(_month_closed(subscription, month, closed.revision, figures))
         amount = shortfall and shortfall_credit(view, month, shortfall)
-        if amount and figures.quarter:
-            quarters[calendar.quarter_of(month)], amount = amount, None
+        if amount and figures.longer:
+            periods[uptime_key(view, view.period(month))], amount = amount, None
         if amount or month in subscription.uptime_credits:
             periods[month_key(view, month)] = amount or no_credit(figures.terms)
-    if quarters or subscription.quarter_credits:
-        periods |= _quarter_credits(view, calendar.quarter_of(review.first_month), quarters)
+    if uses.longer_periods:
+        periods = _withdrawn_longer_credits(view, review.first_month) | periods
         periods = dict(sorted(periods.items(), key=lambda item: item[0].name))
     earned = _outage_credits(view, review.start, review.findings) | periods
     if subscription.late_tickets:
@@ -142,17 +142,16 @@ def _month_closed(
         POSITION_PENDING,
         figures.quarter,
         figures.may_terminate,
+        figures.year,
     )
 
 
-def _quarter_credits(
-    view: SubscriptionView, first: date, earned: dict[date, CreditAmount]
-) -> dict[CreditKey, CreditAmount]:
-    """The credits of the quarters from `first` on that are `earned`, or were."""
-    known = keys_since(view.subscription.quarter_credits or {}, first)
+def _withdrawn_longer_credits(view: SubscriptionView, month: date) -> dict[CreditKey, CreditAmount]:
+    """An amount of 0 for each credited quarter or year that ends with `month` or later."""
     return {
-        quarter_key(view, quarter): earned.get(quarter) or no_credit(view.terms_of(quarter).version)
-        for quarter in (*earned, *known)
+        uptime_key(view, period): no_credit(view.terms_of(period.first).version)
+        for period, _ in longer_credits(view.subscription)
+        if period.end > month
     }
 
 

@@ -18,7 +18,7 @@ from services.sla.projections.measures.availability import (
     month_bounds,
 )
 from services.sla.projections.measures.credit_amounts import DownSpan, clip
-from services.sla.projections.measures.periods import ends_quarter, idle_time, period_of
+from services.sla.projections.measures.periods import ends_period, idle_time
 from services.sla.projections.measures.sorted_dict import keys_since
 from services.sla.projections.measures.spans import overlay
 from services.sla.projections.measures.subscriptions import MonthFigures
@@ -48,11 +48,11 @@ class Findings(Struct, frozen=True):
 
     def of_month(self, view: SubscriptionView, month: date) -> tuple[MonthFigures, Shortfall | None]:
         """The figures of a closed month, and what the period that ends with it earns a credit for."""
-        of_quarter = view.quarter_terms(month)
-        terms = of_quarter or view.terms_on(view.first_day(month))
+        first, length = view.period(month)
+        terms = view.terms_on(view.first_day(first))
         uptime = terms.terms.uptime
         idle_ms = uptime and uptime.whole_period and idle_time(view, month, uptime)
-        key = month, terms.number, terms.plan, of_quarter and ends_quarter(view, month), idle_ms
+        key = month, terms.number, terms.plan, length, length != "month" and ends_period(view, month), idle_ms
         if (found := self._months.get(key)) is None:
             figures = month_figures(view, month, self.spans, terms.version)
             shortfall = month_shortfall(view, month, figures, self.spans, self.long_outages, self.outages)
@@ -96,7 +96,7 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
     month = calendar.month_of(calendar.local_date(since, view.zone))
     first = max(view.window_start, known_since(view))
     while True:
-        month = period_of(view, month)[0]
+        month = view.period(month).first
         start = month_bounds(view, month)[0]
         if start <= first:
             return month, start

@@ -13,7 +13,7 @@ from services.sla.projections.engine.timeline_store import TimelineStore
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared.terms.versions import TermsVersions
 
-STATE_VERSION = 6
+STATE_VERSION = 7
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()

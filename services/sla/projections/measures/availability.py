@@ -16,6 +16,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.choices import PeriodLength
 from garant.terms import Week
 from garant.time import DAY, HOUR
 from services.sla.projections.measures.failed_requests import apply_counts, counts_between
@@ -36,7 +37,7 @@ from services.sla.projections.measures.timeline import (
     spans_between,
 )
 from shared import calendar
-from shared.terms.rules import terms_of_month, terms_of_quarter
+from shared.terms.rules import LONGER_PERIODS, judged_period
 from shared.terms.versions import TermsVersion, TermsVersions
 
 _NO_TIMELINE = Timeline()
@@ -94,6 +95,12 @@ class TermsUse(Struct, frozen=True):
     requests: bool = False
     termination: bool = False
     caps: bool = False
+    longer_periods: tuple[PeriodLength, ...] = ()
+    """Those of `LONGER_PERIODS` that any terms judge by."""
+
+    @property
+    def longest_period(self) -> PeriodLength:
+        return self.longer_periods[0] if self.longer_periods else "month"
 
 
 class SubscriptionView(Struct, frozen=True):
@@ -140,11 +147,11 @@ class SubscriptionView(Struct, frozen=True):
         """Returns a key that is equal for subscriptions with the same availability in [start, end), as long
         as no limit of maintenance is reached, and the same terms for each month and outage in it."""
         start, end = max(start, self.window_start), min(end, self.window_end)
-        # The terms of the first month and the first quarter depend on the subscription's first day.
-        month = calendar.month_of(calendar.local_date(start, self.zone))
-        of_month = self.terms_on(self.first_day(month))
-        of_quarter = self.terms_on(self.first_day(calendar.quarter_of(month)))
-        terms = of_month.number, of_month.plan, of_quarter.number, of_quarter.plan
+        # The terms of the first month, quarter and year depend on the subscription's first day.
+        day, terms = calendar.local_date(start, self.zone), tuple[object, ...]()
+        for length in ("month", *self.uses.longer_periods):
+            version = self.terms_on(self.first_day(calendar.period_containing(day, length).first))
+            terms += version.number, version.plan
         return (start, end, terms, self._plans, *target_periods(self, start, end))
 
     def timeline(self, target: str) -> Timeline:
@@ -164,16 +171,14 @@ class SubscriptionView(Struct, frozen=True):
         return version if plans is None else version.for_plan(plans.on(day))
 
     def terms_of(self, month: date) -> TermsVersion:
-        """The terms that apply to a month: those of its first day in service, or of its quarter's."""
-        has_quarters = (self.cache.get(TermsUse) or self.uses).quarters
-        return terms_of_month(self.terms_on, month, self.subscription.starts_on, has_quarters)
+        """The terms that apply to a month: those of its period's first day in service."""
+        has_longer = (self.cache.get(TermsUse) or self.uses).longer_periods  # every month asks: saves a call
+        return self.terms_on(self.first_day(self.period(month).first if has_longer else month))
 
-    def quarter_terms(self, month: date) -> TermsVersion | None:
-        """The terms of the month's quarter if that is judged as a whole, which its first day in service
-        decides; else None."""
-        if not (self.cache.get(TermsUse) or self.uses).quarters:  # every month asks, so a call is saved
-            return None
-        return terms_of_quarter(self.terms_on, month, self.subscription.starts_on)
+    def period(self, month: date) -> calendar.CalendarPeriod:
+        """The period in which a month is judged: the month itself, its quarter or its year."""
+        lengths = (self.cache.get(TermsUse) or self.uses).longer_periods
+        return judged_period(self.terms_on, month, self.subscription.starts_on, lengths)
 
     @property
     def uses(self) -> TermsUse:
@@ -197,8 +202,10 @@ def _find_uses(versions: TermsVersions) -> TermsUse:
     ]
     promises = [terms.uptime for terms in plans if terms.uptime is not None]
     limits = {uptime.maintenance.limit.per for uptime in promises if uptime.maintenance.limit}
+    periods = {uptime.period for uptime in promises}
     return TermsUse(
-        quarters=any(uptime.period == "quarter" for uptime in promises),
+        quarters="quarter" in periods,
+        longer_periods=tuple(length for length in LONGER_PERIODS if length in periods),
         maintenance_limit=bool(limits),
         limit_periods=frozenset(limits),
         windows=frozenset(uptime.maintenance.windows for uptime in promises if uptime.maintenance.windows),

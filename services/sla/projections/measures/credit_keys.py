@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 from garant.events import CreditCause
 from garant.time import Instant, format_instant
 from services.sla.projections.measures.availability import SubscriptionView
-from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
-from shared import calendar
-from shared.terms.credit_periods import is_quarter
+from shared.calendar import CalendarPeriod, day_start, period_containing
+from shared.terms.credit_periods import period_length
+from shared.terms.rules import LONGER_PERIODS
 
 
 class CreditKey(NamedTuple):
@@ -32,19 +32,19 @@ class CreditKey(NamedTuple):
         return format_instant(self.at) if self.cause == "response" else self.name
 
 
+def uptime_key(view: SubscriptionView, period: CalendarPeriod) -> CreditKey:
+    """The key of the credit for the uptime of a month, a quarter or a year."""
+    return _uptime_key(period, view.subscription.ends_on, view.terms.zone)
+
+
 def month_key(view: SubscriptionView, month: date) -> CreditKey:
-    return _period_key(month, 1, view.subscription.ends_on, view.terms.zone)
-
-
-def quarter_key(view: SubscriptionView, quarter: date) -> CreditKey:
-    return _period_key(quarter, 3, view.subscription.ends_on, view.terms.zone)
+    return uptime_key(view, period_containing(month, "month"))
 
 
 @lru_cache(maxsize=1_024)  # thousands of subscriptions can miss the same month
-def _period_key(first: date, months: int, ends_on: date | None, zone: str) -> CreditKey:
-    end = min(calendar.add_months(first, months), ends_on or date.max)
-    name = month_name(first) if months == 1 else calendar.quarter_name(first)
-    return CreditKey(calendar.day_start(end, zone) - 1, "uptime", name, first)
+def _uptime_key(period: CalendarPeriod, ends_on: date | None, zone: str) -> CreditKey:
+    end = min(period.end, ends_on or date.max)
+    return CreditKey(day_start(end, zone) - 1, "uptime", period.name, period.first)
 
 
 def outage_period(start: int) -> str:
@@ -62,13 +62,19 @@ def response_key(ticket: str, due_at: int) -> CreditKey:
 
 def granted_like(subscription: SubscriptionHistory, key: CreditKey) -> dict[Any, GrantedCredit]:
     """The dictionary that has the credit once it is granted. The rare ones are created when needed."""
-    if key.cause == "response":
-        subscription.response_credits = subscription.response_credits or {}
-        return subscription.response_credits
-    if is_quarter(key.name):
-        subscription.quarter_credits = subscription.quarter_credits or {}
-        return subscription.quarter_credits
-    return subscription.uptime_credits if key.cause == "uptime" else subscription.outage_credits
+    length = period_length(key.name) if key.cause == "uptime" else "month"
+    attribute = f"{key.cause if length == 'month' else length}_credits"
+    if getattr(subscription, attribute) is None:
+        setattr(subscription, attribute, {})
+    granted: dict[Any, GrantedCredit] = getattr(subscription, attribute)
+    return granted
+
+
+def longer_credits(subscription: SubscriptionHistory) -> Iterator[tuple[CalendarPeriod, GrantedCredit]]:
+    """The credits that the subscription was ever granted for a quarter or a year."""
+    for length in LONGER_PERIODS:
+        for first, granted in (getattr(subscription, f"{length}_credits") or {}).items():
+            yield CalendarPeriod(first, length), granted
 
 
 def granted_credits(view: SubscriptionView) -> Iterator[tuple[CreditKey, GrantedCredit]]:
@@ -76,8 +82,8 @@ def granted_credits(view: SubscriptionView) -> Iterator[tuple[CreditKey, Granted
     subscription, tickets = view.subscription, view.subscription.late_tickets or {}
     for month, granted in subscription.uptime_credits.items():
         yield month_key(view, month), granted
-    for quarter, granted in (subscription.quarter_credits or {}).items():
-        yield quarter_key(view, quarter), granted
+    for period, granted in longer_credits(subscription):
+        yield uptime_key(view, period), granted
     for start, granted in subscription.outage_credits.items():
         yield outage_key(start), granted
     for name, granted in (subscription.response_credits or {}).items():

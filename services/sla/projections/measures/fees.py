@@ -9,11 +9,13 @@ from typing import Any
 
 from msgspec import Struct
 
+from garant.events.subscriptions import MAX_PRICE
 from garant.money import Amount, format_exact
 from garant.terms import FeeBasis, Share
+from garant.time import MINUTE
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import by_hours
-from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, months_in_service
 from shared import calendar
 
 
@@ -66,14 +68,33 @@ def fee_between(subscription: SubscriptionHistory, first: date, end: date, basis
 
 
 def by_share(
-    view: SubscriptionView, share: Share, basis: FeeBasis, period: tuple[date, date], days: list[date]
+    view: SubscriptionView,
+    share: Share,
+    basis: FeeBasis,
+    period: tuple[date, date],
+    days: list[date],
+    *,
+    is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
     """Credits the share once for each of `days`: hours of that day's rate, or a percentage of the fee of
-    `period`. Returns the last fields of the calculation, too."""
+    `period`, which with `is_monthly` is the mean of its months in service. Returns the last fields of the
+    calculation, too."""
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
-    fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
+    months = max(months_in_service(view.subscription, *period), 1) if is_monthly else 1
+    fields: dict[str, Any] = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee / months)}
+    if is_monthly:
+        fields["mean_of_months"] = months
     percent = Fraction(share.percent_of_fee or 0) * len(days)
-    exact = fee * percent / 100
+    exact = fee * percent / (100 * months)
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}
+
+
+def for_each_block(share: Fraction, length_ms: int, minutes: int) -> tuple[Fraction, dict[str, Any]]:
+    """Credits a `share` (hundredths) for each full block of `minutes` in `length_ms`. Returns the last fields
+    of the calculation, too."""
+    times = length_ms // (minutes * MINUTE)
+    if share * times > MAX_PRICE:  # it must not outgrow what an event and the ledger can hold
+        times = max(MAX_PRICE // share, 1)
+    return share * times, {"every_ms": minutes * MINUTE, "times": str(times)}

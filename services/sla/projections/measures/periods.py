@@ -1,4 +1,4 @@
-"""The period whose uptime is judged: a calendar month, or the quarter that contains it."""
+"""The period whose uptime is judged: a calendar month, or the quarter or year that contains it."""
 
 from __future__ import annotations
 
@@ -12,10 +12,8 @@ from shared import calendar
 
 def period_of(view: SubscriptionView, month: date) -> tuple[date, date]:
     """The first date of the calendar period that `month` is judged in, and the first date after it."""
-    if view.quarter_terms(month) is None:
-        return month, calendar.next_month(month)
-    quarter = calendar.quarter_of(month)
-    return quarter, calendar.add_months(quarter, 3)
+    period = view.period(month)
+    return period.first, period.end
 
 
 def period_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
@@ -48,15 +46,9 @@ def has_window(view: SubscriptionView, month: date) -> bool:
     return start < end and any(names for _, _, names in target_periods(view, start, end))
 
 
-def ends_quarter(view: SubscriptionView, month: date) -> bool:
-    """Whether the month is the last one of its quarter that has a window."""
-    in_service = [each for each in months_of_quarter(month) if has_window(view, each)]
-    return in_service[-1:] == [month]
-
-
-def months_of_quarter(month: date) -> list[date]:
-    """The three months of the calendar quarter that contains `month`."""
-    return [calendar.add_months(calendar.quarter_of(month), count) for count in range(3)]
+def ends_period(view: SubscriptionView, month: date) -> bool:
+    """Whether the month is the last one of its period that has a window."""
+    return next((each for each in view.period(month).months[::-1] if has_window(view, each)), None) == month
 
 
 @lru_cache(maxsize=1_024)

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import sys
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 
 from msgspec import Struct
 
 from garant.choices import TERM_MONTHS
 from garant.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
+from garant.events.sla import EndOfPeriod
 from garant.money import Amount
 from garant.terms import Claim
 from shared import calendar
 from shared.terms.plans import ByDate, PlanHistory, change_plan, start_plans
 
 
-class MonthFigures(Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
+class MonthFigures(Struct, EndOfPeriod, frozen=True, array_like=True, omit_defaults=True, gc=False):
     """The uptime of a closed month, as in `MonthClosed`; `terms` is the version that applied."""
 
     window_ms: int
@@ -28,6 +29,7 @@ class MonthFigures(Struct, frozen=True, array_like=True, omit_defaults=True, gc=
     terms: str
     quarter: QuarterFigures | None = None
     may_terminate: bool = False
+    year: QuarterFigures | None = None
 
 
 class ClosedMonth(Struct, gc=False):
@@ -106,6 +108,8 @@ class SubscriptionHistory(Struct, gc=False):
     late_tickets: dict[str, LateTicket] | None = None
     response_credits: dict[str, GrantedCredit] | None = None
     """By the ticket, like `late_tickets`; both are None until there is one."""
+    year_credits: dict[date, GrantedCredit] | None = None
+    """By the year's first day; None until there is one."""
 
     def plan_on(self, day: date) -> str | None:
         """The plan that the subscription has on `day`, whether the terms know it or not."""
@@ -162,6 +166,15 @@ def term_days(subscription: SubscriptionHistory, day: date) -> int:
 def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> Fraction:
     """So many `times` the price on `day` divided by the days of its term: hundredths, exact."""
     return Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
+
+
+def months_in_service(subscription: SubscriptionHistory, first: date, end: date) -> int:
+    """How many calendar months have a day in service within [first, end)."""
+    first, last = (
+        max(first, subscription.starts_on),
+        min(end, subscription.ends_on or end) - timedelta(days=1),
+    )
+    return 0 if last < first else (last.year - first.year) * 12 + last.month - first.month + 1
 
 
 def all_targets(subscription: SubscriptionHistory) -> set[str]:

@@ -38,9 +38,9 @@ class ResponseTerms(Struct, frozen=True):
 
     def due(self, start: int, severity: Severity, rows: FirstResponseTerms | None = None) -> tuple[int, int]:
         """Returns when a wait that begins at `start` is due, and when it is at risk (ms); NEVER without a
-        deadline. `rows` are the allowances, by default those of the first response."""
-        rows = rows or self.terms.first_response
-        written = getattr(rows.cloud if self.deployment == "cloud" else rows.on_premises, severity)
+        deadline. `rows` are the allowances for a resolution; None stands for the first response."""
+        out_of_hours = None if rows else self._out_of_hours(start, severity)
+        written = out_of_hours or self._allowance(rows or self.terms.first_response, severity)
         if written is None:
             return NEVER, NEVER
         if written == NEXT_BUSINESS_DAY:
@@ -48,9 +48,25 @@ class ResponseTerms(Struct, frozen=True):
         else:
             allowance = minutes_of_allowance(written, self.terms) * MINUTE
         at_risk = -(-allowance * self.terms.at_risk_percent // 100)
-        if severity in self.terms.always_open:
+        if out_of_hours or severity in self.terms.always_open:
             return start + allowance, start + at_risk
         return self.hours.after(start, allowance), self.hours.after(start, at_risk)
+
+    def runs_around_the_clock(self, start: int, severity: Severity) -> bool:
+        """Whether the wait for a first response that begins at `start` (ms) runs in elapsed time."""
+        return severity in self.terms.always_open or self._out_of_hours(start, severity) is not None
+
+    def _out_of_hours(self, start: int, severity: Severity) -> str | None:
+        """The allowance that replaces the ordinary one because support is closed at `start` (ms), if any."""
+        if (rows := self.terms.out_of_hours) is None or self.hours.between(start, start + 1):
+            return None
+        return self._allowance(rows, severity)
+
+    def _allowance(self, rows: FirstResponseTerms, severity: Severity) -> str | None:
+        allowance: str | None = getattr(
+            rows.cloud if self.deployment == "cloud" else rows.on_premises, severity
+        )
+        return allowance
 
 
 class WorkEntry(Struct, array_like=True, gc=False):
@@ -131,7 +147,7 @@ class TicketHistory(Struct, array_like=True, gc=False):
 def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue:
     """Gives a covered ticket its first deadline. The event is to be emitted only if it `has_deadline`."""
     ticket.due_at, ticket.at_risk_at = terms.due(ticket.received_at, ticket.severity)
-    ticket.around_the_clock = ticket.severity in terms.terms.always_open
+    ticket.around_the_clock = terms.runs_around_the_clock(ticket.received_at, ticket.severity)
     ticket.revision = 1 if ticket.due_at < NEVER else 0
     _set_timer(ticket, terms)
     return _response_due(name, ticket, terms)
@@ -145,8 +161,9 @@ def change_severity(
     if severity == before or not ticket.covered or terms is None:
         return []
     is_open = ticket.response_at is None and not ticket.missed and not ticket.withdrawn
-    if is_open and move_deadline(ticket, ticket, terms, terms.terms.first_response, before, at):
-        ticket.around_the_clock = severity in terms.terms.always_open
+    if is_open and move_deadline(ticket, ticket, terms, None, before, at):
+        start = at if is_higher(severity, before) else ticket.received_at
+        ticket.around_the_clock = terms.runs_around_the_clock(start, severity)
     elif ticket.due_at == NEVER:
         return []
     ticket.revision += 1

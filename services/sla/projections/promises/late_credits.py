@@ -9,9 +9,8 @@ from __future__ import annotations
 from datetime import date, timedelta
 from typing import Any, cast
 
-from garant.events.subscriptions import MAX_PRICE
 from garant.terms import LateCredit, SupportTerms
-from garant.time import MINUTE, format_instant
+from garant.time import format_instant
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
 from services.sla.projections.measures.credit_amounts import (
     CreditAmount,
@@ -20,7 +19,7 @@ from services.sla.projections.measures.credit_amounts import (
     no_credit,
 )
 from services.sla.projections.measures.credit_keys import CreditKey, response_key
-from services.sla.projections.measures.fees import by_share
+from services.sla.projections.measures.fees import by_share, for_each_block
 from services.sla.projections.measures.subscriptions import LateTicket, SubscriptionHistory
 from services.sla.projections.measures.support_hours import support_hours
 from services.sla.projections.measures.timeline import NEVER
@@ -88,10 +87,8 @@ def _late_credit(
     end = calendar.next_month(month)
     exact, rates = by_share(view, rule, version.terms.credits.fee, (month, end), [day])
     if rule.every_minutes is not None:
-        times = late_ms // (rule.every_minutes * MINUTE)
-        if exact * times > MAX_PRICE:  # it must not outgrow what an event and the ledger can hold
-            times = max(MAX_PRICE // exact, 1)
-        exact, rates = exact * times, rates | {"every_ms": rule.every_minutes * MINUTE, "times": str(times)}
+        exact, blocks = for_each_block(exact, late_ms, rule.every_minutes)
+        rates |= blocks
     conditions = credit_conditions(version, end - timedelta(days=1))
     calculation = {
         **fields,

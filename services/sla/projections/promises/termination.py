@@ -6,7 +6,6 @@ from datetime import date
 
 from garant.terms import Termination
 from services.sla.projections.measures.availability import SubscriptionView
-from services.sla.projections.measures.periods import months_of_quarter, period_of
 from services.sla.projections.measures.subscriptions import MonthFigures
 from shared import calendar
 from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
@@ -21,12 +20,11 @@ def right_to_terminate(
     for rule in uptime.termination if uptime else ():
         if not _fails(view, month, figures, rule):
             continue
-        failing, first = [month], period_of(view, month)[0]
+        failing, period = [month], view.period(month)
         for _ in range(rule.of - 1):
-            first = period_of(view, calendar.add_months(first, -1))[0]
-            months = months_of_quarter(first) if view.quarter_terms(first) else [first]
+            period = view.period(calendar.add_months(period.first, -1))
             failing += [
-                one for one in months if one in closed and _fails(view, one, closed[one].figures, rule)
+                one for one in period.months if one in closed and _fails(view, one, closed[one].figures, rule)
             ]
         if len(failing) >= rule.missed:
             return rule, failing[::-1]
@@ -34,7 +32,7 @@ def right_to_terminate(
 
 
 def _fails(view: SubscriptionView, month: date, figures: MonthFigures, rule: Termination) -> bool:
-    judged = figures.quarter or figures
+    judged = figures.longer or figures
     if judged.met is None or not view.terms.is_promised(figures.terms):
         return False
     if rule.below_percent is None:

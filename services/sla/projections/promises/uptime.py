@@ -1,5 +1,5 @@
-"""The uptime of a month or a quarter, when a month closes, and the credit for a period below the promised
-percentage."""
+"""The uptime of a month, a quarter or a year, when a month closes, and the credit for a period below the
+promised percentage."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ from collections.abc import Sequence
 from datetime import date, timedelta
 from decimal import Decimal
 from fractions import Fraction
+from math import ceil
 from typing import Any
 
 from msgspec import Struct
 
 from garant.events import QuarterFigures
-from garant.terms import Exact, PerDay, Tier, Tiers, UptimeTerms
+from garant.terms import Blocks, Exact, PerDay, Share, Tier, Tiers, UptimeTerms
 from garant.time import HOUR, MINUTE
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
@@ -35,9 +36,9 @@ from services.sla.projections.measures.credit_amounts import (
     rate_line,
     total_ms,
 )
-from services.sla.projections.measures.fees import by_share
+from services.sla.projections.measures.fees import by_share, for_each_block
 from services.sla.projections.measures.periods import (
-    ends_quarter,
+    ends_period,
     has_window,
     idle_time,
     period_bounds,
@@ -47,6 +48,7 @@ from services.sla.projections.measures.periods import (
 from services.sla.projections.measures.subscriptions import ClosedMonth, MonthFigures, daily_rate
 from shared import calendar
 from shared.terms.rules import (
+    allowed_downtime,
     excluded_is_up,
     left_out_ms,
     lowest_tier,
@@ -54,6 +56,7 @@ from shared.terms.rules import (
     pays_even_if_met,
     reaches_uptime,
     started_days,
+    time_in_blocks,
 )
 
 _NO_TIER = Tier(Decimal(0), percent_of_fee=Decimal(0))
@@ -68,23 +71,21 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     """Returns a month's uptime, computed from `spans`, which cover its period's part of the service window.
 
     `terms` is the version of the terms that apply. The promise is broken strictly below the target
-    percentage, which is compared in whole numbers. In a quarter that is judged as a whole, no month has a
-    verdict, and the last one has the quarter's figures, too.
+    percentage, which is compared in whole numbers. In a quarter or year that is judged as a whole, no month
+    has a verdict, and the last one has the figures of that period, too.
     """
     uptime = view.terms_of(month).terms.uptime
     if uptime is None:  # it was closed before its promise was taken away
         return MonthFigures(0, 0, 0, 0, None, None, terms)
     month_idle_ms, period_idle_ms = idle_time(view, month, uptime)
     figures = figures_between(spans, *month_bounds(view, month), uptime, month_idle_ms)
-    if view.quarter_terms(month) is None:
+    if (length := view.period(month).length) == "month":
         return MonthFigures(*figures, terms)
-    is_last = ends_quarter(view, month)
-    quarter = (
-        QuarterFigures(*figures_between(spans, *period_bounds(view, month), uptime, period_idle_ms))
-        if is_last
-        else None
-    )
-    return MonthFigures(*figures[:5], None, terms, quarter)
+    longer: dict[str, Any] = {}
+    if ends_period(view, month):
+        start, end = period_bounds(view, month)
+        longer[length] = QuarterFigures(*figures_between(spans, start, end, uptime, period_idle_ms))
+    return MonthFigures(*figures[:5], None, terms, **longer)
 
 
 def figures_between(
@@ -151,7 +152,7 @@ def month_shortfall(
     Downtime of a long outage does not count: it earns a credit of its own. `outages` are all of them, which
     only the rule per-day needs.
     """
-    judged, uptime = figures.quarter or figures, view.terms_of(month).terms.uptime
+    judged, uptime = figures.longer or figures, view.terms_of(month).terms.uptime
     if judged.met is None or uptime is None:
         return None
     rule = uptime.credit
@@ -175,6 +176,11 @@ def month_shortfall(
         "uptime_percent": judged.uptime_percent,
         "target_percent": str(uptime.target_percent),
     }
+    if isinstance(rule, Blocks):
+        # Rounding up changes no count of full blocks, because downtime is whole milliseconds.
+        allowed_ms = ceil(allowed_downtime(calculation["measured_ms"], uptime.target_percent))
+        calculation |= {"allowed_ms": allowed_ms} if rule.beyond_allowance else {}
+        calculation["in_blocks_ms"] = time_in_blocks(rule, allowed_ms, judged.down_ms, total_ms(counted))
     return Shortfall(counted, calculation)
 
 
@@ -189,9 +195,13 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         exact, rates = by_exact_rule(view, shortfall.counted, rule)
     elif isinstance(rule, Tiers):
         exact, rates = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
+    elif isinstance(rule, Blocks):
+        share, rates = _by_period_share(view, month, rule, [first_day])
+        exact, blocks = for_each_block(share, calculation["in_blocks_ms"], rule.minutes)
+        rates |= blocks
     elif isinstance(rule, PerDay):
         days = [*downtime_by_date(shortfall.counted, view.zone)]
-        exact, rates = by_share(view, rule, version.terms.credits.fee, (first, end_on), days)
+        exact, rates = _by_period_share(view, month, rule, days)
         if rule.hours_of_fee is None:
             rates |= {"dates": [*map(str, days)], "times": str(len(days))}
         rates = {"longer_than_ms": rule.longer_than_minutes * MINUTE, **rates}
@@ -215,9 +225,17 @@ def _by_tier(
         "uptime_without_longer_cuts_percent": format_percent(up_ms, measured_ms),
         "below_percent": str(lowest.below_percent) if lowest else None,
     }
-    days, basis = period_days(view, month), view.terms_of(month).terms.credits.fee
-    exact, rates = by_share(view, lowest or _NO_TIER, basis, days, [days[0]])
+    exact, rates = _by_period_share(view, month, lowest or _NO_TIER, [period_days(view, month)[0]])
     return exact, calculation | rates
+
+
+def _by_period_share(
+    view: SubscriptionView, month: date, share: Share, days: list[date]
+) -> tuple[Fraction, dict[str, Any]]:
+    """Credits a share of the fee once for each of `days`, in the period that ends with `month`."""
+    terms, period = view.terms_of(month).terms, view.period(month)
+    is_monthly = period.length != "month" and terms.uptime is not None and terms.uptime.share_of == "month"
+    return by_share(view, share, terms.credits.fee, (period.first, period.end), days, is_monthly=is_monthly)
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
