@@ -10,7 +10,7 @@ import click
 
 from cli.commands.options import json_option, read_option
 from cli.commands.output import is_interactive, print_fields, print_json, print_table
-from garant.client import BILLING, STATUS, SUPPORT, RequestRefused
+from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, ServiceAway
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.client.tokens import TokenMissing
 from garant.errors import OperatorError
@@ -253,7 +253,7 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
             raise
         preview = preview_terms(draft, _today(draft.terms.zone), STATUS, BILLING, SUPPORT)
     except OperatorError as error:
-        is_away = isinstance(error, TokenMissing) or (isinstance(error, RequestRefused) and not error.status)
+        is_away = isinstance(error, ServiceAway | TokenMissing)
         advice = " `garant terms check` needs no running service." if is_away else ""
         error.args = (f"{error}\nNothing was published.{advice}",)
         raise

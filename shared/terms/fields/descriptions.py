@@ -284,7 +284,10 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.PERCENT, "this much of the fee", input_name="block_fee", label="credit_per_block"
         ),
         "hours_of_fee": Description(
-            kinds.HOURS_OF_FEE, "the fee for so many hours", input_name="block_hours"
+            kinds.HOURS_OF_FEE,
+            "the fee for so many hours",
+            input_name="block_hours",
+            label="credit_per_block",
         ),
         "beyond_allowance": Description(
             kinds.YES_OR_NO, "true: only downtime above what the target allows counts", example="true"

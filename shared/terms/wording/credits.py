@@ -134,7 +134,7 @@ def describe_settlement(
 
     rule = uptime and uptime.credit
     of_uptime = _shares(uptime) if uptime else ()
-    shares = [(uptime.fee_period if uptime else "", one) for one in of_uptime]
+    shares: list[tuple[str, Share]] = [(uptime.fee_period if uptime else "", one) for one in of_uptime]
     shares += [("month", late_credit)] if late_credit else []
     shares += _caps_by_span(credits, uptime, outage).items()
     has_hours = any(one.hours_of_fee is not None for _, one in shares)

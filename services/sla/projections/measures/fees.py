@@ -83,11 +83,12 @@ def by_share(
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
     months = max(months_in_service(view.subscription, *period), 1) if is_monthly else 1
-    fields: dict[str, Any] = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee / months)}
+    fee *= Fraction(1, months)
+    fields: dict[str, Any] = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
     if is_monthly:
         fields["mean_of_months"] = months
     percent = Fraction(share.percent_of_fee or 0) * len(days)
-    exact = fee * percent / (100 * months)
+    exact = fee * percent / 100
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}
 
 
