@@ -101,6 +101,11 @@ def tiers_above(rule: Tiers, percent: Decimal) -> list[Tier]:
     return sorted(higher, key=lambda tier: tier.below_percent)
 
 
+def block_allowance(measured_ms: int, percent: Decimal) -> int:
+    """The `allowed_downtime`, rounded up. Downtime is in whole ms, so this changes no count of blocks."""
+    return -(-allowed_downtime(measured_ms, percent) // 1)
+
+
 def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
     """The downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
     outages, which have credits of their own. Those use up the allowance first, which favours the customer."""

@@ -23,7 +23,7 @@ from services.sla.audit.terms_comparison import Figures, sum_up_partition
 from tests.audit.example_journal import explanation
 from tests.audit.test_what_if import JournalInMemory, amounts, month_with_outage, what_if
 from tests.figures.test_built_in_terms import moved_in
-from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
+from tests.sla.other_terms import promise, run_november, run_quarter, run_year, subscribed, tiers, uptime
 from tests.sla.story import announced, cancelled, changed, corrected, instant, totals
 
 OUTAGE = "2026-11-10 06:00", "2026-11-10 12:00"
@@ -46,6 +46,11 @@ def explain(story, credit=MONTH):
         (t.PerDay(5, Decimal("1.5")), "for each calendar day"),
         (t.Tiers((t.Tier(Decimal("99.9"), hours_of_fee=Decimal(36)),)), "The fee for 36 hours"),
         (tiers(("99.9", "10"), ("99", "25")), "Below 99% – 25% of the monthly fee"),
+        (t.Blocks(30, Decimal(5)), "5 % of the month's fee for each full 30 min in 6 h of downtime"),
+        (
+            t.Blocks(30, None, Decimal(2), True),
+            "in 5 h 16 min 48 s of downtime beyond the 43 min 12 s allowed",
+        ),
     ],
 )
 def test_the_promise_is_that_of_the_terms_and_the_steps_add_up(rule, words):
@@ -70,6 +75,14 @@ def test_a_quarter_is_explained_with_its_plan_and_its_claim_and_no_other_plan():
     ):
         assert words in text
     assert b"secret" not in encode(explain(run_november(promise(plans=plans), OUTAGE))[0])
+
+
+def test_a_year_is_explained_with_its_mean_monthly_fee():
+    terms = promise(replace(BY_QUARTER, period="year", share_of="month"))
+    found, text = explain(run_year(terms, OUTAGE, starts_on="2026-06-01"), "S-1/uptime/2026")
+    assert (found.figures.met, found.credit.total) == (False, 30_000)
+    for words in ("The year 2026", "10 % of the year's mean monthly fee", "total / 7 months in service 3000"):
+        assert words in text
 
 
 @pytest.mark.parametrize(

@@ -152,15 +152,17 @@ def test_an_unknown_plan_is_flagged_and_survives_another_change(billing, console
     assert (later["plan"], later["price"]) == ("old", "1300.00")
 
 
-def test_a_quarter_has_the_verdict_and_its_months_only_their_figures(billing, console):
-    store_terms(billing.engine, with_plans(big=QUARTERLY))
+@pytest.mark.parametrize("length", ["quarter", "year"])
+def test_a_longer_period_has_the_verdict_and_its_months_only_their_figures(billing, console, length):
+    plan = replace(QUARTERLY, uptime=replace(QUARTERLY.uptime, period=length))
+    store_terms(billing.engine, with_plans(big=plan))
     record_event(billing.engine, replace(started(), plan="big"), billing.clock)
     months = [replace(month_closed(f"2025-{month}"), met=None) for month in (10, 11, 12)]
-    months[2] = replace(months[2], quarter=QuarterFigures(10**9, 0, 0, 10**7, "99.000", False))
+    months[2] = replace(months[2], **{length: QuarterFigures(10**9, 0, 0, 10**7, "99.000", False)})
     store_closed_months(billing.engine, months, "sla.credits/0", -1)
     page = console.get("/customers/A-1").text
     assert re.findall(r'<li class="(up|down|grey|unjudged)"', page) == ["unjudged"] * 3 + ["down"]
-    assert all(text in page for text in ("per quarter", "Quarterly uptime", "99.000"))
+    assert all(text in page for text in (f"per {length}", f"{length.title()}ly uptime", "99.000"))
 
 
 def test_support_hours_that_come_from_another_currency_need_a_confirmation(billing, console):

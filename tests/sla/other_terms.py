@@ -62,3 +62,11 @@ def run_quarter(terms, *outages, before=(), starts_on="2026-10-01", **subscripti
         story.at(at).record(report)
     story.pass_time("2027-01-01 06:00")
     return story
+
+
+def run_year(terms, *outages, starts_on="2026-01-01", **subscription):
+    """The same for all of 2026 in which the subscription runs, at CHF 3,000 a month."""
+    story = subscribed(terms, starts_on, **subscription)
+    story.observe(f"{starts_on} 00:00", "2027-01-01 00:00", *outages)
+    story.pass_time("2027-01-01 06:00")
+    return story

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from decimal import Decimal
 from fractions import Fraction
-from math import ceil
 
 from garant.choices import TERM_MONTHS
 from garant.money import round_half_up
@@ -93,7 +92,7 @@ def _uncapped_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: i
         dates = days if down_ms > rule.longer_than_minutes * MINUTE else 0
         return _money(dates * _share(rule, uptime.fee_period))
     if isinstance(rule, Blocks):
-        allowed_ms = ceil(promise_rules.allowed_downtime(measured_ms, uptime.target_percent))
+        allowed_ms = promise_rules.block_allowance(measured_ms, uptime.target_percent)
         blocks = promise_rules.time_in_blocks(rule, allowed_ms, down_ms, down_ms) // (rule.minutes * MINUTE)
         return _money(blocks * _share(rule, uptime.fee_period))
     lowest = promise_rules.lowest_tier(rule, measured_ms, down_ms)

@@ -50,10 +50,11 @@ def test_an_invoice_quotes_the_months_present_uptime(billing, rules, uptime, det
     assert quoted(billing, rules) == detail
 
 
-def test_an_invoice_quotes_the_quarters_present_uptime(billing, rules):
-    billing.book(credit("3.29", period="2025-Q4", **MISSED))
+@pytest.mark.parametrize(("length", "period"), [("quarter", "2025-Q4"), ("year", "2025")])
+def test_an_invoice_quotes_the_present_uptime_of_a_longer_period(billing, rules, length, period):
+    billing.book(credit("3.29", period=period, **MISSED))
     restate(billing, "2025-10")
-    restate(billing, "2025-11", quarter=QuarterFigures(1, 0, 0, 0, "98.765", False))
+    restate(billing, "2025-11", **{length: QuarterFigures(1, 0, 0, 0, "98.765", False)})
     assert quoted(billing, rules).startswith("98.765")
 
 

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from garant.terms import Cap, CreditTerms, Exact, Maintenance, PerDay
+from garant.terms import Blocks, Cap, CreditTerms, Exact, Maintenance, PerDay
 from services.billing.credits.holds.release import release_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
@@ -171,3 +171,21 @@ def test_held_are_exactly_the_credits_that_the_projection_lowers_once_the_gap_is
         consume(billing, own, months_first=number % 2)
     assert set(verdicts.values()) == {False, True}
     assert {one.subscription for one in billing.held()} == {one for one, held in verdicts.items() if held}
+
+
+@pytest.mark.parametrize(("cap", "is_held"), [(1_000, True), (10, False)])
+def test_blocks_that_only_a_gap_has_put_beyond_the_allowance_are_held(billing, cap, is_held):
+    rule, caps = Blocks(30, Decimal(5), beyond_allowance=True), (Cap("period", Decimal(cap)),)
+    story = subscribed(promise(uptime(credit=rule), credits=CreditTerms(caps=caps)))
+    story.observe(NOVEMBER[0], "2026-11-11 00:00", TWO_HOURS)  # three blocks; two in a whole month
+    story.pass_time("2026-12-01 06:00")
+    consume(billing, story.emitted)
+    assert bool(billing.held()) is is_held
+
+
+def test_a_year_that_is_missed_only_by_its_gaps_is_held(billing):
+    story = subscribed(promise(uptime(period="year")), "2026-01-01")
+    story.observe("2026-11-01 00:00", "2027-01-01 00:00", TWO_HOURS)
+    story.pass_time("2027-01-01 06:00")
+    consume(billing, story.emitted)
+    assert [one.credit for one in billing.held()] == ["S-1/uptime/2026"]

@@ -31,7 +31,8 @@ from tests.stored_terms import store_terms
 from tests.upgrade.releases import load_dump, unpack
 
 AS_UP = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48, counts_as_up=True)))
-TERMS = with_plans("gold", "silver", quarterly=QUARTERLY, none=NO_UPTIME, up=AS_UP)
+YEARLY = Plan(uptime=replace(QUARTERLY.uptime, period="year"))
+TERMS = with_plans("gold", "silver", yearly=YEARLY, quarterly=QUARTERLY, none=NO_UPTIME, up=AS_UP)
 QUARTER = QuarterFigures(1_000, 100, 10, 9, "98.988", False)
 
 
@@ -236,16 +237,17 @@ def test_credit_is_not_refunded_before_the_end_where_no_month_is_left_to_close(b
 
 
 @ON_BOTH
-def test_the_last_month_of_a_quarter_is_awaited_until_it_comes_with_the_quarter(billing):
-    start_on(billing, ("2025-10-01", "quarterly"))
+@pytest.mark.parametrize("length", ["quarter", "year"])
+def test_the_last_month_of_a_longer_period_is_awaited_until_it_has_its_figures(billing, length):
+    start_on(billing, ("2025-10-01", f"{length}ly"))
     close(billing, "2025-11", met=None)
     assert awaited(billing) == 12
-    close(billing, "2025-12", met=None, quarter=QUARTER)
+    close(billing, "2025-12", met=None, **{length: QUARTER})
     assert awaited(billing) is None
     billing.cancel("2025-12-01")
     ended = billing.read(read_subscription, "S-1")
     assert not billing.read(is_last_month_closed, ended)
-    close(billing, "2025-11", met=None, revision=2, quarter=QUARTER)
+    close(billing, "2025-11", met=None, revision=2, **{length: QUARTER})
     assert billing.read(is_last_month_closed, ended)
 
 

@@ -76,7 +76,8 @@ def test_the_example_of_an_optional_field_survives_file_and_editor_and_is_put_in
         (tmp_path / "terms").write_text(text)
         return read_terms_file(tmp_path / "terms")
 
-    old = terms_with(WITHOUT_OPTIONS, {} if path.startswith("outage") else {"outage": None})
+    needed = {"uptime.period": "year"} if path == "uptime.share_of" else {}
+    old = terms_with(WITHOUT_OPTIONS, needed, {} if path.startswith("outage") else {"outage": None})
     field, written = OPTIONS[path], file_fields(terms_event("1", date.min, False, old))
     assert field.comment
     part = written["terms"]

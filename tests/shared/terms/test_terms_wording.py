@@ -15,6 +15,7 @@ from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
 
 TIERS = [{"below_percent": "99.5", "percent_of_fee": "10"}, {"below_percent": "95", "hours_of_fee": "1.5"}]
+BLOCKS = {"rule": "blocks", "minutes": 30, "percent_of_fee": "5", "beyond_allowance": False}
 PER_DAY = {"rule": "per-day", "longer_than_minutes": 5, "hours_of_fee": "10", "even_if_met": False}
 RESOLUTION = {"down": "8h", "serious": "nbd", "moderate": None, "limited": None}
 EVERYTHING = {
@@ -32,7 +33,7 @@ CHANGES = {
     "uptime.target_percent": ["99.500001"],
     "uptime.close_after_hours": [0, 1],
     "uptime.bridge_hours": [0, 1],
-    "uptime.period": ["quarter"],
+    "uptime.period": ["quarter", "year"],
     "uptime.min_outage_minutes": [1, 61, 121],
     "uptime.step_minutes": [1, 5],
     "uptime.maintenance.excluded": [False],
@@ -50,6 +51,10 @@ CHANGES = {
         {"rule": "started-day"},
         {"rule": "exact"},
         {"rule": "exact", "times": "10"},
+        BLOCKS,
+        BLOCKS | {"minutes": 60},
+        BLOCKS | {"beyond_allowance": True},
+        BLOCKS | {"percent_of_fee": None, "hours_of_fee": "5"},
         PER_DAY,
         PER_DAY | {"longer_than_minutes": 0},
         PER_DAY | {"hours_of_fee": "1"},
@@ -82,6 +87,10 @@ CHANGES = {
         for severity in ("down", "serious", "moderate", "limited")
     },
     "support.resolution": [{"cloud": RESOLUTION, "on-premises": RESOLUTION}],
+    "support.out_of_hours": [
+        dict.fromkeys(("cloud", "on-premises"), dict.fromkeys(RESOLUTION) | {"down": time})
+        for time in ("2h", None)
+    ],
     "support.late_credit": [None, {"hours_of_fee": "2"}, {"hours_of_fee": "2", "every_minutes": 30}],
     "support.late_credit.after.missed": [1, 2],
     "support.late_credit.after.days": [1, 2],
@@ -138,10 +147,28 @@ def test_a_change_of_any_field_changes_the_words(language):
 
 
 def test_no_field_is_forgotten():
-    changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys()
+    changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys() | BLOCKS.keys()
+    changed |= {"share_of"}  # it needs a longer period: see the next test
     changed |= {"measure", "every_minutes"}  # they exclude other fields: see test_sentences
     changed |= {field.key for field in all_fields() if field.statement}  # their examples are tested
     assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}
+
+
+def test_a_share_of_the_month_is_worded_as_the_average_monthly_fee():
+    yearly = {"uptime.period": "year", "uptime.credit": BLOCKS}
+    assert "5% of the annual fee for each full block of 30 minutes" in words(terms_with(yearly))
+    text = words(terms_with(yearly, {"uptime.share_of": "month"}))
+    assert "5% of the monthly fee for each full block" in text
+    assert "the average over those months of the year in which your subscription runs" in text
+    assert "annual fee" not in text
+
+
+def test_support_hours_are_stated_where_only_the_times_outside_them_depend_on_them():
+    row = {"down": "1h", "serious": "2h", "moderate": "4h", "limited": "8h"}
+    table = dict.fromkeys(("cloud", "on-premises"), row)
+    always = {"support.first_response": table, "support.always_open": [*row]}
+    assert "These are our support hours" not in words(terms_with(always))
+    assert "These are our support hours" in words(terms_with(always, {"support.out_of_hours": table}))
 
 
 @pytest.mark.parametrize("language", LANGUAGES)

@@ -52,6 +52,13 @@ def test_without_a_promise_there_are_figures_but_no_target_and_no_verdict():
     assert "against the SLA" not in render(site, "en/feed.atom")
 
 
+def test_a_yearly_promise_has_its_verdict_on_the_year():
+    site = page_under(promising(period="year"), *outage("2026-08-02 10:00", 600)).at(NOW)
+    assert [bool(one.quarter) for one in site.components["shop"].months] == [True] + [False] * 4
+    assert 'yearly SLA: <span class="kept">' in render(site, "index.html")
+    assert '<th scope="row">2026 <small>so far' in render(site, COMPONENT)
+
+
 def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
     terms = promising(period="quarter")
     site = page_under(terms, *outage("2026-08-02 10:00", 600), *outage("2026-10-02 10:00", 600)).at(NOW)
@@ -169,7 +176,7 @@ def test_only_a_public_plan_with_its_own_promise_takes_that_sentence_away():
 def test_a_page_that_is_kept_up_to_date_equals_one_that_is_made_at_the_end(seed):
     chance = random.Random(seed)
     terms = promising(
-        period=("month", "quarter")[seed % 2], min_outage_minutes=600 * (seed > 1), step_minutes=7
+        period=("month", "quarter", "year")[seed % 3], min_outage_minutes=600 * (seed > 1), step_minutes=7
     )
     at, events = instant("2026-10-31 18:00"), []
     page = page_under(terms, until=at)

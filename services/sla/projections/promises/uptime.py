@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from datetime import date, timedelta
 from decimal import Decimal
 from fractions import Fraction
-from math import ceil
 from typing import Any
 
 from msgspec import Struct
@@ -48,7 +47,7 @@ from services.sla.projections.measures.periods import (
 from services.sla.projections.measures.subscriptions import ClosedMonth, MonthFigures, daily_rate
 from shared import calendar
 from shared.terms.rules import (
-    allowed_downtime,
+    block_allowance,
     excluded_is_up,
     left_out_ms,
     lowest_tier,
@@ -177,8 +176,7 @@ def month_shortfall(
         "target_percent": str(uptime.target_percent),
     }
     if isinstance(rule, Blocks):
-        # Rounding up changes no count of full blocks, because downtime is whole milliseconds.
-        allowed_ms = ceil(allowed_downtime(calculation["measured_ms"], uptime.target_percent))
+        allowed_ms = block_allowance(calculation["measured_ms"], uptime.target_percent)
         calculation |= {"allowed_ms": allowed_ms} if rule.beyond_allowance else {}
         calculation["in_blocks_ms"] = time_in_blocks(rule, allowed_ms, judged.down_ms, total_ms(counted))
     return Shortfall(counted, calculation)

@@ -81,7 +81,8 @@ def test_the_plans_of_a_template_follow_the_hours_of_its_base(read, form):
         ("quota: base", "credits: {caps: base}", 67, "limits only the credits of `outage`"),
         ("outage: null", "outage: base", 55, "requests has no outages"),
         ("zone: Europe/Berlin", "always_open: [down]", 32, "2bd is in business days"),
-        ("whole_period: true", "period: yearly", 16, "does not cover yearly periods"),
+        ("whole_period: true", "period: 12 months", 16, "does not cover rolling periods"),
+        ("whole_period: true", "period: billing cycle", 16, "does not cover periods that follow the billing"),
     ],
 )
 def test_a_mistake_is_refused_with_its_line(read, old, new, line, reason):

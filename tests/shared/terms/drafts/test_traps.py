@@ -15,6 +15,7 @@ from garant.terms import (
     BUILT_IN_SUPPORT,
     BUILT_IN_UPTIME,
     Allowances,
+    Blocks,
     Cap,
     Claim,
     CreditTerms,
@@ -82,6 +83,12 @@ def test_tiers_beside_an_outage_rule_pay_600_for_24_hours_and_200_for_a_minute_m
         terms(PerDay(5, Decimal(72)), OutageTerms(30, StartedDay())),
         terms(StartedDay(), OutageTerms(3, Exact())),
         terms(PerDay(5, None, Decimal(10), even_if_met=True), OutageTerms(2, Exact(), 30)),
+        terms(
+            Blocks(30, Decimal(5), None, True),
+            BUILT_IN_OUTAGE,
+            CreditTerms(caps=(Cap("period", Decimal(900)),)),
+        ),
+        terms(outage=BUILT_IN_OUTAGE, period="quarter", share_of="month"),
         terms(outage=OutageTerms(3, Exact()), credits=CreditTerms("price", minimum=Decimal(20))),
         terms(StartedDay(), BUILT_IN_OUTAGE, CreditTerms(caps=(Cap("outage", None, Decimal(12)),))),
         *(
@@ -146,6 +153,14 @@ def test_a_gap_below_the_target_is_given_in_minutes():
             terms(credits=CreditTerms(claim=Claim(2)), close_after_hours=48),
         ),
         ("forfeited_with_yearly_terms", "credits.at_end", terms(credits=CreditTerms(at_end="forfeited"))),
+        ("blocks_without_cap", "uptime.credit", terms(Blocks(30, Decimal(5)))),
+        ("share_of_unused", "uptime.share_of", terms(share_of="month")),
+        ("share_of_unused", "uptime.share_of", terms(Exact(), period="year", share_of="month")),
+        (
+            "cap_of_whole_period",
+            "credits.caps.0",
+            terms(credits=CreditTerms(caps=(Cap("period", Decimal(50)),)), period="year", share_of="month"),
+        ),
         ("twelfth_unused", "credits.fee", terms(Exact(), credits=CreditTerms("twelfth"))),
         ("credits_unused", "credits", terms(Tiers(()), credits=CreditTerms(claim=Claim(30)))),
         ("plan_same_as_base", "plans.gold", replace(BUILT_IN, plans={"gold": Plan(uptime=BUILT_IN_UPTIME)})),
@@ -201,3 +216,9 @@ def test_terms_that_leave_time_to_other_rules_are_warned_of():
     assert codes("quarterly", february, None) == ["begins_inside_quarter"]
     assert codes("built-in", february, january) == codes("tiers", february, None) == []
     assert codes("quarterly", february, february) == codes("quarterly", january, None) == []
+
+
+def test_yearly_terms_that_begin_inside_a_year_say_when_they_apply():
+    [trap] = find_date_traps(terms(period="year"), date(2027, 4, 1), None)
+    assert "the yearly target applies from 2028-01-01" in trap.message
+    assert find_date_traps(terms(period="year"), date(2027, 1, 1), None) == []

@@ -1,20 +1,42 @@
-"""Quarters, plans, and months without a promise: which terms judge which period."""
+"""Quarters, years, plans, and months without a promise: which terms judge which period."""
 
 from __future__ import annotations
 
 from decimal import Decimal
 
+import pytest
 from msgspec.structs import replace
 
-from garant.terms import BUILT_IN, OutageTerms, Plan, StartedDay
+from garant.terms import (
+    BUILT_IN,
+    Blocks,
+    Cap,
+    Claim,
+    CreditTerms,
+    OutageTerms,
+    PerDay,
+    Plan,
+    StartedDay,
+    Termination,
+)
 from garant.time import HOUR
-from tests.sla.other_terms import promise, publish, run_november, run_quarter, subscribed, tiers, uptime
+from tests.sla.other_terms import (
+    promise,
+    publish,
+    run_november,
+    run_quarter,
+    run_year,
+    subscribed,
+    tiers,
+    uptime,
+)
 from tests.sla.story import (
     Story,
     cancelled,
     changed,
     corrected,
     credits,
+    granted,
     months,
     observed,
     started,
@@ -178,3 +200,58 @@ def test_an_outage_from_before_the_window_in_the_new_zone_is_not_paid_twice():
     assert list(totals(story.emitted)) == ["S-1/outage/2026-10-31T23:00:00.000Z"]
     story.record(publish(replace(BUILT_IN, zone="America/New_York")))
     assert list(totals(story.emitted)) == ["S-1/outage/2026-11-01T04:00:00.000Z"]
+
+
+BY_YEAR = uptime(period="year", credit=tiers(("99.9", "10")))
+YEAR, NINE_HOURS = "S-1/uptime/2026", ("2026-03-10 06:00", "2026-03-10 15:00")
+
+
+def test_a_year_is_judged_with_its_last_month():
+    terms = promise(replace(BY_YEAR, termination=(Termination(1, 2),)), credits=CreditTerms(claim=Claim(30)))
+    emitted = run_year(terms, NINE_HOURS).emitted
+    *earlier, last = {one.month: one for one in months(emitted)}.values()
+    assert {(one.met, one.quarter, one.year) for one in earlier} == {(None, None, None)}
+    assert (last.month, last.met, last.quarter, last.may_terminate) == ("2026-12", None, None, True)
+    assert (last.year.window_ms, last.year.uptime_percent, last.year.met) == (8_760 * HOUR, "99.897", False)
+    assert totals(emitted) == {YEAR: "3600.00"}
+    assert granted(emitted)[-1].calculation["claim"] == {"until": "2027-01-30"}
+
+
+def test_a_correction_or_a_cancellation_revises_the_year():
+    story = run_year(promise(BY_YEAR), NINE_HOURS)
+    assert credits(story.record(cancelled("2026-07-01"))) == [("uptime/2026", "-1800.00", "1800.00")]
+    assert [one.month for one in months(story.record(corrected(*NINE_HOURS, "up"))) if one.year] == [
+        "2026-06"
+    ]
+    assert totals(story.emitted) == {}
+
+
+def test_a_backdated_plan_moves_the_credit_between_year_and_quarter():
+    story = run_year(promise(BY_YEAR, plans={"q": Plan(replace(BY_YEAR, period="quarter"))}), NINE_HOURS)
+    assert credits(story.record(changed("2026-02-01", plan="q"))) == []  # the year's first day has decided
+    assert credits(story.record(changed("2026-01-01", plan="q"))) == [
+        ("uptime/2026", "-3600.00", "0.00"),
+        ("uptime/2026-Q1", "900.00", "900.00"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("rule", "starts_on", "total"),
+    [
+        (tiers(("99.9", "10")), "2026-01-01", "300.00"),
+        (tiers(("99.9", "10")), "2026-03-01", "300.00"),
+        (tiers(("99.9", "10")), "2026-02-15", "286.36"),  # ten and a half fees in eleven months
+        (PerDay(5, percent_of_fee=Decimal(10)), "2026-01-01", "300.00"),
+        (Blocks(240, Decimal(10)), "2026-01-01", "600.00"),
+        (Blocks(240, hours_of_fee=Decimal(744)), "2026-01-01", "6000.00"),
+    ],
+)
+def test_a_share_of_the_month_is_of_the_mean_fee_of_the_months_in_service(rule, starts_on, total):
+    terms = promise(replace(BY_YEAR, credit=rule, share_of="month"), credits=CreditTerms("price"))
+    assert totals(run_year(terms, NINE_HOURS, starts_on=starts_on).emitted) == {YEAR: total}
+
+
+def test_a_cap_stays_a_share_of_the_whole_period():
+    rules = CreditTerms(caps=(Cap("period", Decimal(1)),))
+    terms = promise(replace(BY_YEAR, credit=tiers(("99.9", "50")), share_of="month"), credits=rules)
+    assert totals(run_year(terms, NINE_HOURS).emitted) == {YEAR: "360.00"}

@@ -11,7 +11,17 @@ from msgspec.structs import replace
 
 from garant.events.codec import encode_state, state_decoder
 from garant.events.terms import terms_event
-from garant.terms import BUILT_IN, BUILT_IN_QUOTA, Allowances, FirstResponseTerms, Plan, QuotaTerms, Week
+from garant.terms import (
+    BUILT_IN,
+    BUILT_IN_QUOTA,
+    Allowances,
+    ElapsedAllowances,
+    FirstResponseTerms,
+    OutOfHours,
+    Plan,
+    QuotaTerms,
+    Week,
+)
 from garant.time import parse_instant
 from services.sla.projections.engine.history import History
 from services.sla.projections.engine.ticket_store import TicketStore
@@ -226,3 +236,42 @@ def test_a_year_opens_once_where_clocks_go_back_over_its_first_midnight():
 def test_the_next_year_is_found_under_the_built_in_terms_if_none_are_given():
     subscription = subscribed().projection.history.subscriptions["S-1"]
     assert quota.next_due(subscription, BUILT_IN.zone) == instant("2027-11-01 00:00")
+
+
+def with_night_shift(**more):
+    row = ElapsedAllowances("2h", "12h", None, None)
+    return under(support=allowing(out_of_hours=OutOfHours(row, row), **more))
+
+
+@pytest.mark.parametrize(
+    ("at", "level", "due"),
+    [
+        (f"{FRIDAY} 16:59", "down", f"{MONDAY} 08:59"),
+        (f"{FRIDAY} 17:00", "down", f"{FRIDAY} 19:00"),
+        (f"{MONDAY} 07:59", "down", f"{MONDAY} 09:59"),
+        (f"{MONDAY} 08:00", "down", f"{MONDAY} 09:00"),
+        ("2026-11-19 10:00", "serious", "2026-11-19 22:00"),  # a holiday
+        (f"{SATURDAY} 10:00", "moderate", f"{MONDAY} 17:00"),
+    ],
+)
+def test_a_ticket_from_outside_support_hours_has_its_own_time_unless_that_is_null(at, level, due):
+    story = with_night_shift(holidays=(date(2026, 11, 19),))
+    assert tell(story, at, opened(at, level))[0].startswith(f"{level} due {due},")
+
+
+def test_a_raise_outside_support_hours_is_due_and_late_around_the_clock():
+    story = with_night_shift()
+    tell(story, f"{FRIDAY} 16:00", opened(f"{FRIDAY} 16:00", "moderate"))
+    assert tell(story, f"{SATURDAY} 10:00", severity("down", f"{SATURDAY} 10:00")) == [
+        f"down due {SATURDAY} 12:00, at risk {SATURDAY} 11:30 (2)"
+    ]
+    assert tell(story, f"{SATURDAY} 13:00", answered(f"{SATURDAY} 13:00")) == [
+        f"late for {SATURDAY} 12:00 at {SATURDAY} 13:00 by 60 min"
+    ]
+
+
+def test_the_times_outside_support_hours_do_not_apply_to_a_resolution():
+    story = with_night_shift(resolution=allowing().first_response)
+    story.pass_time(f"{SATURDAY} 10:00")
+    due = [one.due_at for one in story.record(opened(f"{SATURDAY} 10:00"))]
+    assert due == [instant(f"{SATURDAY} 12:00"), instant(f"{MONDAY} 09:00")]

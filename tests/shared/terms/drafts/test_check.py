@@ -1,0 +1,105 @@
+"""`garant terms check` reads files of terms where no service runs."""
+
+from __future__ import annotations
+
+import json
+import socket
+
+import pytest
+
+from shared.terms.drafts.draft_json import read_draft
+from shared.terms.drafts.preview import request_body
+from shared.terms.drafts.template import file_fields, format_yaml
+from shared.terms.drafts.terms_file import read_terms_file
+from tests.commands.helper import run
+
+pytestmark = pytest.mark.usefixtures("clean_environment")
+
+TERMS = """\
+form: 4
+version: v2
+effective_on: 2027-01-01
+major: false
+terms:
+  zone: UTC
+  uptime:
+    target_percent: 99.9
+    period: yearly
+    close_after_hours: 6
+    bridge_hours: 6
+    maintenance: {excluded: no, notice_hours: 0}
+    credit: {rule: blocks, minutes: 30, percent_of_fee: 5, beyond_allowance: yes}
+  outage: null
+  quota: null
+  support:
+    week: {mon: 09:00-17:00}
+    business_day_minutes: 480
+    holidays: []
+    at_risk_percent: 75
+    news_grace_minutes: 5
+    first_response: {cloud: &day {down: 1h, serious: 4h, moderate: 1bd, limited: 2bd}, on-premises: *day}
+    out_of_hours: {cloud: &night {down: null, serious: 8 hours, moderate: null, limited: null},
+      on-premises: *night}
+  credits:
+    claim: 30 days
+    caps: [{per: period, percent_of_fee: 50}]
+"""
+
+
+@pytest.fixture
+def check(tmp_path, monkeypatch):
+    def check(old="", new="", *options):
+        (tmp_path / "terms.yaml").write_text(TERMS.replace(old, new))
+        return run("terms check", "terms.yaml", *options)
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(socket.socket, "connect", lambda *_: pytest.fail("it has asked a service"))
+    return check
+
+
+def test_valid_terms_pass_and_survive_every_way_of_writing_them(check, tmp_path):
+    result = check("", "", "--strict")
+    assert (result.exit_code, result.output.splitlines()[-1]) == (0, "terms.yaml: valid. Warnings: none.")
+    draft = read_terms_file(tmp_path / "terms.yaml")
+    assert draft.form == 4
+    assert read_draft(request_body(draft)) == read_draft(request_body(draft) | {"form": 4}) == draft
+    for text in (format_yaml(draft, {}), json.dumps(file_fields(draft))):
+        (tmp_path / "again").write_text(text)
+        assert read_terms_file(tmp_path / "again") == draft
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [
+        ("form: 4", "form: 5", "terms.yaml:1: form: must be at most 4"),
+        ("minutes: 30", "minutes: 0", "terms.yaml:13: terms.uptime.credit.minutes"),
+        ("percent_of_fee: 5, ", "", "give either percent_of_fee or hours_of_fee"),
+        ("8 hours", "nbd", "out_of_hours.cloud.serious: nbd is in business days"),
+        ("8 hours", "8 business hours", "out_of_hours.cloud.serious: is in business hours"),
+        ("down: null", "down: best effort", "out_of_hours.cloud.down"),
+    ],
+)
+def test_a_mistake_fails_with_its_place(check, old, new, reason):
+    result = check(old, new)
+    assert result.exit_code == 1
+    assert reason in result.output
+
+
+@pytest.mark.parametrize("claim", ["72 hours", "within 72h", "{within_days: 72 Stunden}", "4320 min"])
+def test_a_claim_in_hours_is_warned_of_and_fails_a_strict_check(check, claim):
+    result = check("30 days", claim)
+    assert result.exit_code == 0
+    assert "warning: terms.yaml:26: terms.credits.claim" in result.output
+    assert "not from the outage" in result.output
+    assert check("30 days", claim, "--strict").exit_code == 1
+
+
+@pytest.mark.parametrize("claim", ["3 days", "3", "2 weeks", "30 calendar days", "{within_days: null}"])
+def test_a_claim_in_days_is_not(check, claim):
+    assert check("30 days", claim, "--strict").exit_code == 0
+
+
+def test_every_file_is_checked_although_one_is_missing(check):
+    result = check("", "", "missing.yaml", "terms.yaml")
+    assert (result.exit_code, result.output.count("terms.yaml: valid")) == (1, 2)
+    assert "missing.yaml" in result.output
