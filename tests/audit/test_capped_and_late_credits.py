@@ -37,7 +37,7 @@ from tests.audit.test_checkpoints import record, send
 from tests.audit.test_evidence import events_in, file_of
 from tests.audit.test_other_terms import MONTH, OUTAGE, explain
 from tests.audit.test_what_if import rows, what_if
-from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
+from tests.sla.other_terms import promise, run_november, run_year, subscribed, tiers, uptime
 from tests.sla.story import corrected, granted, instant, started
 
 TEN_PERCENT = uptime(credit=tiers(("99.9", "10")))
@@ -103,6 +103,24 @@ def test_a_cap_is_shown_with_its_fee_and_the_credits_that_used_it(per):
     assert f"Earlier credits use CHF 60.00 of it. {LATE}: 60.00 So the credit is CHF 180.00." in text
     assert "240.00 Already credited Late response to ticket desk/7" in page_of(found)
     assert "desk/7" not in page_of(found, is_signed_in=False)
+
+
+@pytest.mark.parametrize(
+    ("rule", "words"),
+    [
+        (t.Blocks(60, Decimal(5)), "For each full 1 h in 6 h of downtime CHF 3,000.00 × 5% × 6 900"),
+        (
+            t.Blocks(20, Decimal(5), None, True),
+            "of downtime beyond the 5 h 8 min 13 s allowed CHF 3,000.00 × 5% × 2",
+        ),
+        (tiers(("99.9", "10")), "10% of the monthly fee for 99.883% uptime CHF 3,000.00 × 10%"),
+    ],
+)
+def test_the_page_of_a_yearly_credit_derives_its_share_and_the_mean_monthly_fee(rule, words):
+    terms = promise(uptime(credit=rule, period="year", share_of="month"))
+    found, _ = explain(run_year(terms, OUTAGE, starts_on="2026-06-01"), "S-1/uptime/2026")
+    assert words in page_of(found)
+    assert "Average monthly fee 21000.0000 / 7 3000.0000" in page_of(found)
 
 
 def test_a_revision_says_that_another_credit_took_or_freed_the_cap():

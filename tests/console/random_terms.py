@@ -68,7 +68,8 @@ def random_terms(random, plans=3):
         )
         limit = {"hours": whole(100_000), "per": random.choice(["week", "month", "quarter", "year"])}
         maintenance = random.choice([{"excluded": False}, {"excluded": True} | some(windows=week())])
-        by_time = {"credit": random.choice([*rules(), tiers, per_day])}
+        blocks = {"rule": "blocks", "minutes": whole(100_000, 1)} | share() | some(beyond_allowance=True)
+        by_time = {"credit": random.choice([*rules(), tiers, per_day, blocks])}
         by_time |= some(min_outage_minutes=whole(100_000), step_minutes=whole(100_000))
         return {
             "target_percent": decimal(100),
@@ -78,7 +79,12 @@ def random_terms(random, plans=3):
             | {"notice_hours": whole(100_000)}
             | some(counts_as_up=True, limit=limit),
             **random.choice([by_time, by_time, {"credit": tiers, "measure": "requests"}]),
-        } | some(period="quarter", whole_period=True, termination=[termination() for _ in range(whole(10))])
+        } | some(
+            period=random.choice(["quarter", "year"]),
+            share_of="month",
+            whole_period=True,
+            termination=[termination() for _ in range(whole(10))],
+        )
 
     def support():
         always_open = random.choices(SEVERITIES, k=random.randrange(5))
@@ -91,6 +97,10 @@ def random_terms(random, plans=3):
         def table():
             return {where: {one: allowance(one) for one in SEVERITIES} for where in ("cloud", "on-premises")}
 
+        def elapsed():
+            return {one: random.choice([None, f"{whole(9_999)}{random.choice('mh')}"]) for one in SEVERITIES}
+
+        out_of_hours = {"cloud": elapsed(), "on-premises": elapsed()}
         after = {"missed": whole(1_000, 1), "days": whole(3_660, 1)}
         late = share() | random.choice([{}, {"every_minutes": whole(100_000, 1)}, {"after": after}])
         return {
@@ -101,7 +111,12 @@ def random_terms(random, plans=3):
             "news_grace_minutes": whole(100_000),
             "first_response": table(),
             "always_open": always_open,
-        } | some(zone=random.choice(["UTC", "Asia/Kolkata"]), resolution=table(), late_credit=late)
+        } | some(
+            zone=random.choice(["UTC", "Asia/Kolkata"]),
+            resolution=table(),
+            late_credit=late,
+            out_of_hours=out_of_hours,
+        )
 
     def sections():
         warnings = [whole(1_000, 1) for _ in range(random.randrange(4))]

@@ -34,6 +34,7 @@ from tests.console.portal_services import (
 from tests.console.test_invoices import others_away
 from tests.figures.replicas import replica_of
 from tests.figures.reported_story import strict_november
+from tests.sla import other_terms
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
 from tests.sla.support_story import answered, opened, severity
@@ -155,6 +156,15 @@ def test_a_month_explains_its_downtime_its_missing_credit_and_the_right_to_termi
     assert "below the promised level in October 2026 and November 2026" in words
     assert "No credit for the uptime in November 2026: the SLA’s cap" in words
     assert "Resolved late (due 2 Nov 2026" in words
+
+
+def test_a_month_of_a_yearly_promise_shows_the_year_so_far(services, read):
+    story = other_terms.subscribed(other_terms.promise(other_terms.uptime(period="year")))
+    story.observe("2026-11-01 00:00", NOW, ("2026-11-10 08:00", "2026-11-10 09:00"))
+    with figures_of(story, services.clock):
+        present, earlier = read("/"), read("/months/2026-11")
+    assert all(words in present for words in ("2026 so far", "Promised per year", "allowed this year"))
+    assert all(words in earlier for words in ("Assessed per year", "2026 to month end 99.861%"))
 
 
 def test_a_late_fact_shows_in_its_month_and_in_the_month_that_it_was_recorded(services, read):

@@ -232,3 +232,10 @@ def test_a_plan_follows_the_hours_and_holidays_of_the_base_until_it_has_its_own(
     gold = support(fields | {"mon": "7-16", "holidays": "", "support_zone": ""}, "gold")
     assert (gold.week.mon, gold.holidays, gold.zone) == ((("09:00", "18:00"),), (), None)
     assert support(fields | {"has-support": "none"}, "gold") == support(fields, "gold")
+
+
+def test_a_claim_in_hours_is_not_silently_read_as_days():
+    fields = write_fields(msgspec.to_builtins(BUILT_IN)) | {"claim": "within", "claim_days": "72 hours"}
+    form = Form(fields, read_locale("en", "terms"))
+    read_terms(form, BUILT_IN.zone)
+    assert "claims that run from the outage" in form.errors["claim_days"]

@@ -8,7 +8,7 @@ import pytest
 
 from garant import events
 from garant.errors import Unavailable
-from garant.terms import Maintenance, PerDay, Tiers
+from garant.terms import Blocks, Maintenance, PerDay, Tiers
 from garant.time import HOUR, MINUTE
 from services.sla.figures.budget_causes import group_by_cause, sum_stakes
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
@@ -87,6 +87,8 @@ def test_a_budget_that_can_still_be_kept_comes_before_one_that_is_gone():
     [
         (uptime(credit=tiers(("99", "10"))), (432 * MINUTE + 1, 300_00)),
         (uptime(credit=PerDay(60, Decimal(12))), (HOUR + 1, 50_00)),
+        (uptime(credit=Blocks(60, Decimal(5))), (HOUR, 150_00)),
+        (uptime(credit=Blocks(30, Decimal(5), beyond_allowance=True)), (4_392_000, 150_00)),
         (uptime(credit=Tiers(())), None),
     ],
 )

@@ -19,7 +19,7 @@ from services.sla.audit.explain.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
 
 _MARKS_MOST = 6
-_STEPS = (HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR, DAY, 2 * DAY, 5 * DAY, 10 * DAY)
+_STEPS = (*(hours * HOUR for hours in (1, 2, 3, 6, 12)), *(days * DAY for days in (1, 2, 5, 10, 20, 40, 70)))
 """The possible distances of the marks on the axis (ms)."""
 
 
