@@ -451,6 +451,79 @@ class Plan(_Section, frozen=True):
     credits: CreditTerms | UnsetType = UNSET
 
 
+_LINE_END = re.compile("\r\n|[\r\x0b\x0c\x85\u2028\u2029]")
+_CONTROL = re.compile("[\0-\t\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufffe\uffff]")
+"""Tabs, and what could steer a terminal or turn the direction of a page. They are listed by number, because
+the Unicode of a Python must not decide what terms say."""
+LONGEST_WORDS = {"title": 200, "text": 10_000, "name": 60, "definition": 1_000}
+"""The most characters in one language."""
+ALL_WORDS_MOST = 60_000
+"""The most characters of all texts together. The review's form sends them twice, in up to 12 bytes each."""
+BINDING_URL = re.compile(r"https?://[\w.-]+(:[0-9]+)?([/?#][\w.~:/?#@!$&'()*+,;=%\[\]-]*)?\Z", re.ASCII)
+
+
+class Texts(_Section, frozen=True):
+    """Plain text that the vendor wrote, by language; "" where there is none. Line ends become line feeds,
+    control characters become spaces, and spaces at the ends go, so every editor gives the same text."""
+
+    en: str = ""
+    de: str = ""
+    fr: str = ""
+    it: str = ""
+
+    def __post_init__(self) -> None:
+        for language, text in asdict(self).items():
+            lines = _CONTROL.sub(" ", _LINE_END.sub("\n", text)).split("\n")
+            force_setattr(self, language, "\n".join(line.rstrip(" ") for line in lines).strip(" \n"))
+        super().__post_init__()
+
+    def pick(self, *languages: str) -> str:
+        """The text in the first of `languages` that has one, or else in any: an exclusion must not vanish."""
+        texts = asdict(self)
+        return next(filter(None, map(texts.get, (*languages, *texts))), "")
+
+
+class _Words(_Section, frozen=True):
+    """A part of the terms whose fields are `Texts`."""
+
+    def __post_init__(self) -> None:
+        for name, texts in asdict(self).items():
+            if name in ("title", "text") and not texts.pick():
+                raise ValueError(f"{name} must be given in at least one language, like {{en: ...}}")
+            for language, text in asdict(texts).items():
+                if len(text) > (most := LONGEST_WORDS[name]):
+                    raise ValueError(f"{name} must have at most {most:,} characters in {language}")
+                if name in ("title", "name") and "\n" in text:
+                    raise ValueError(f"{name} must be one line; join its lines in {language}")
+        super().__post_init__()
+
+
+class Clause(_Words, frozen=True):
+    """A section of the SLA page that the vendor wrote, such as its exclusions. It changes no figure."""
+
+    title: Texts
+    text: Texts
+
+
+class SeverityWords(_Words, frozen=True):
+    """What the vendor calls a severity, and which tickets have it."""
+
+    name: Texts = Texts()
+    definition: Texts = Texts()
+
+
+class Severities(_Section, frozen=True):
+    down: SeverityWords = SeverityWords()
+    serious: SeverityWords = SeverityWords()
+    moderate: SeverityWords = SeverityWords()
+    limited: SeverityWords = SeverityWords()
+
+    def pick(self, part: Literal["name", "definition"], *languages: str) -> dict[str, str]:
+        """The names or the definitions that the vendor gave, by severity, as `Texts.pick` chooses them."""
+        picked = {severity: getattr(one, part).pick(*languages) for severity, one in asdict(self).items()}
+        return {severity: text for severity, text in picked.items() if text}
+
+
 PlanName = Annotated[str, Meta(min_length=1, max_length=200)]
 DEFAULT_BRIDGE_HOURS = 6
 
@@ -465,8 +538,13 @@ class Terms(_Section, frozen=True, dict=True):
     quota: QuotaTerms | None
     credits: CreditTerms = CreditTerms()
     plans: Annotated[dict[PlanName, Plan], Meta(max_length=100)] = {}
+    clauses: Annotated[tuple[Clause, ...], Meta(max_length=30), Since(4)] = ()
+    severities: Annotated[Severities, Since(4)] = Severities()
+    binding_url: Annotated[Annotated[str, Meta(max_length=1_000)] | None, Since(4)] = None
+    """The address of the legally binding text, which the SLA page only summarises."""
 
     def __post_init__(self) -> None:
+        self._check_words()
         if self.outage is not None and self.uptime is None:
             raise ValueError("outage needs uptime; add an uptime promise, or set outage to null")
         _check_measure(self.uptime, self.outage, "outage")
@@ -478,6 +556,17 @@ class Terms(_Section, frozen=True, dict=True):
                 )
             _check_measure(sections["uptime"], sections["outage"], f"the outage of plan {name}")
         super().__post_init__()
+
+    def _check_words(self) -> None:
+        if self.binding_url is not None and not BINDING_URL.match(self.binding_url):
+            raise ValueError("binding_url must be like https://example.com/sla; copy it from your browser")
+        parts = (*self.clauses, *astuple(self.severities))
+        length = sum(len(text) for part in parts for texts in astuple(part) for text in astuple(texts))
+        if length > ALL_WORDS_MOST:
+            raise ValueError(
+                f"clauses must have at most {ALL_WORDS_MOST:,} characters in all languages, with the "
+                f"severities, not {length:,}; shorten them, and link to the whole text with binding_url"
+            )
 
     def __hash__(self) -> int:
         return hash((self.zone, self.uptime, self.outage, self.support, self.quota, self.credits))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from difflib import unified_diff
 from typing import Any
 
 from msgspec import UNSET
@@ -13,7 +14,9 @@ from garant.terms import Interval
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.preview import HolidayChange, Preview, Row
 from shared.terms.fields import kinds
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
+from shared.terms.wording.describe import list_added_sentences
 from shared.user_input.yaml_document import Document, find_line, format_path
 
 _NAMED_MOST = 20
@@ -26,6 +29,9 @@ def format_preview(draft: TermsPublished, preview: Preview, document: Document |
     """The preview as text. Changed lines begin with a star. Warnings name their line in the `document`."""
     lines = [
         *_format_table(draft, preview),
+        *_format_words(preview.rows),
+        "",
+        *format_added_sentences(draft).splitlines(),
         "",
         *_format_effects(draft, preview),
         *_format_emails(draft, preview),
@@ -41,6 +47,20 @@ def format_warnings(warnings: Iterable[Finding], document: Document | None) -> I
     for one, others in merge_warnings(warnings):
         place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
         yield format_warning(one, place) + others
+
+
+def format_added_sentences(draft: TermsPublished) -> str:
+    """What Garant adds to the SLA page by itself, and what to know about exclusions. It asks no service."""
+    lines = ["Garant adds these sentences to your SLA page by itself. Check that you want to promise them:"]
+    for title, sentences in list_added_sentences(draft.terms, "en").items():
+        lines += [f"  {title}", *(f"    {one}" for one in sentences)]
+    if not draft.terms.clauses and not draft.terms.binding_url:
+        lines.append("The page has no exclusions, such as force majeure: add `clauses` or a `binding_url`.")
+    lines.append(
+        "An exclusion in a clause or a binding text changes no figure: Garant still grants the credit unless "
+        "staff correct the outage. See docs/how-to/correct-a-month.md."
+    )
+    return "\n".join(map(one_line, lines))
 
 
 def merge_warnings(warnings: Iterable[Finding]) -> Iterator[tuple[Finding, str]]:
@@ -74,10 +94,20 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
         )
         for row in preview.rows
         if row.new is not UNSET  # the section's own row says that it is gone
+        and not row.path.startswith(WORD_KEYS)
     ]
     rows += (("*", *cells) for cells in _fold_holidays(preview.holidays))
     paths, olds = (min(max(len(row[column]) for row in rows), _COLUMN_MOST) for column in (1, 2))
     yield from (f"{mark} {path:<{paths}}  {old:<{olds}}  {new}" for mark, path, old, new in rows)
+
+
+def _format_words(rows: Iterable[Row]) -> Iterator[str]:
+    """The lines that each of the vendor's texts loses and gains, which are too long for the table."""
+    for row in rows:
+        if row.path.startswith(WORD_KEYS) and row.is_changed:
+            yield f"* {format_path([int(one) if one.isdigit() else one for one in row.path.split('.')])}"
+            changes = [*unified_diff(row.old.splitlines(), row.new.splitlines(), n=0)][2:]  # after the header
+            yield from (f"    {line[0]} {line[1:]}" for line in changes if line[0] != "@")
 
 
 def _fold_holidays(changes: list[HolidayChange]) -> Iterator[tuple[str, str, str]]:

@@ -2426,6 +2426,19 @@ components:
       required:
       - within_days
       additionalProperties: false
+    Clause:
+      title: Clause
+      description: A section of the SLA page that the vendor wrote, such as its exclusions. It changes no figure.
+      type: object
+      properties:
+        title:
+          $ref: '#/components/schemas/Texts'
+        text:
+          $ref: '#/components/schemas/Texts'
+      required:
+      - title
+      - text
+      additionalProperties: false
     ClockAdvanced:
       title: ClockAdvanced
       description: Time has passed. The SLA service records it when something is due and no other event comes, and
@@ -4539,6 +4552,24 @@ components:
       - ticket
       - due_at
       - journal
+    Severities:
+      title: Severities
+      type: object
+      properties:
+        down:
+          $ref: '#/components/schemas/SeverityWords'
+          default: {}
+        serious:
+          $ref: '#/components/schemas/SeverityWords'
+          default: {}
+        moderate:
+          $ref: '#/components/schemas/SeverityWords'
+          default: {}
+        limited:
+          $ref: '#/components/schemas/SeverityWords'
+          default: {}
+      required: []
+      additionalProperties: false
     SeverityChanged:
       title: SeverityChanged
       type: object
@@ -4570,6 +4601,19 @@ components:
       - ticket
       - severity
       - at
+    SeverityWords:
+      title: SeverityWords
+      description: What the vendor calls a severity, and which tickets have it.
+      type: object
+      properties:
+        name:
+          $ref: '#/components/schemas/Texts'
+          default: {}
+        definition:
+          $ref: '#/components/schemas/Texts'
+          default: {}
+      required: []
+      additionalProperties: false
     Source:
       title: Source
       description: The record that a journal entry came from. `repair` counts the times that skipped records were
@@ -5247,6 +5291,21 @@ components:
             $ref: '#/components/schemas/Plan'
           maxProperties: 100
           default: {}
+        clauses:
+          type: array
+          items:
+            $ref: '#/components/schemas/Clause'
+          maxItems: 30
+          default: []
+        severities:
+          $ref: '#/components/schemas/Severities'
+          default: {}
+        binding_url:
+          anyOf:
+          - type: string
+            maxLength: 1000
+          - type: 'null'
+          default: null
       required:
       - zone
       - uptime
@@ -5433,6 +5492,26 @@ components:
       - outage
       - support
       - quota
+      additionalProperties: false
+    Texts:
+      title: Texts
+      description: Plain text that the vendor wrote, by language; "" where there is none. Line ends become line
+        feeds, control characters become spaces, and spaces at the ends go, so every editor gives the same text.
+      type: object
+      properties:
+        en:
+          type: string
+          default: ''
+        de:
+          type: string
+          default: ''
+        fr:
+          type: string
+          default: ''
+        it:
+          type: string
+          default: ''
+      required: []
       additionalProperties: false
     TicketClassified:
       title: TicketClassified

@@ -1,22 +1,26 @@
 """A contact opens a ticket in the portal, against the real support service."""
 
 import os
+from datetime import date
 
 import pytest
 
 from garant.client import SUPPORT, send_request
 from garant.client.support.profile import GET_PROFILE
-from garant.time import HOUR
+from garant.time import HOUR, MINUTE
+from services.support.email.reading.parse_email import parse_email
 from services.support.inbox.portal_tickets import can_open_tickets
 from services.support.settings import SupportSettings
-from services.support.tables import activity, messages, subscriptions, tickets
+from services.support.tables import activity, messages, outgoing_emails, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
 from tests.console.console import form_token
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import portal_services
-from tests.support.helper import ANNA
+from tests.own_words import with_words
+from tests.stored_terms import store_terms
+from tests.support.helper import ANNA, email
 
 FORM = {
     "subject": "Wie [T-000002] 🔥",
@@ -109,3 +113,23 @@ def test_the_form_is_offered_where_garant_is_the_help_desk():
     new, upgraded = GET_PROFILE.read({"zone": "Europe/Berlin"}), GET_PROFILE.read({})
     assert [can_open_tickets(SupportSettings(**one), new, "A-1") for one in cases] == [True, False, False]
     assert not can_open_tickets(SupportSettings(**cases[0]), upgraded, "A-1")
+
+
+def test_customers_see_and_write_the_names_of_the_terms_in_force(services, portal):
+    inbox = services.inbox
+    store_terms(inbox.engine, with_words(), "words", date(2026, 12, 2))
+    store_terms(
+        inbox.engine, with_words(severities={"down": {"name": {"en": "Later"}}}), "2", date(2099, 1, 1)
+    )
+    services.clock.now += MINUTE  # the portal asks again
+    form, name = portal.get("/tickets/new").text, "P1 &lt;i&gt;{0}"
+    assert f'<option value="down">{name}</option>' in form
+    assert f'<dt>{name}</dt><dd class="text">Nobody can work.</dd>' in form
+    assert "<dt>Limited impact</dt>" in form
+    ticket = inbox.receive_one(email("[NOTFALL] Hilfe", message_id="<words@demo.example>")).ticket
+    [row] = (one for one in inbox.rows(tickets) if one.ticket == ticket)
+    assert row.severity == "down"
+    assert all(name in portal.get(address).text for address in ("/tickets", f"/tickets/{ticket}"))
+    with write_transaction(inbox.engine) as connection:
+        acknowledge_ticket(connection, inbox.settings, row, row.received_at + HOUR, services.clock)
+    assert "P1 <i>{0}" in parse_email(inbox.rows(outgoing_emails)[-1].data).text

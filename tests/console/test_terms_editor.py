@@ -54,7 +54,7 @@ def press(page, name):
 def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, tmp_path):
     with serve_terms(tmp_path) as published, signed_in(browser, start_console(), "Olga") as page:
         page.goto("/terms/new")
-        page.get_by_role("link", name="SaaS").click()
+        page.get_by_role("button", name="SaaS").click()
         expect(page.get_by_label("Longer than (hours)")).to_be_hidden()
         expect(page.get_by_label("Multiplier").first).to_be_hidden()
         page.get_by_label("Time zone", exact=True).fill("tokyo")

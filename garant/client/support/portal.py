@@ -20,6 +20,9 @@ class Vendor(Answer):
     zone: str
     brand: Brand | None = None
     links_paused: bool = Field(default=False, description="Whether sign-in waits for staff after a restore")
+    severities: dict[str, dict[str, dict[str, str]]] = Field(
+        default={}, description="Each `name` and `definition` in the terms in force, by language and severity"
+    )
 
 
 class SignedInContact(Answer):

@@ -31,6 +31,11 @@ class Vendor(Struct, frozen=True):
     links_paused: bool = False
     product: str = ""
     brand: Brand = Brand()
+    severities: dict[str, dict[str, dict[str, str]]] = {}
+
+    def severity_words(self, part: str, language: str) -> dict[str, str]:
+        """Each "name" or "definition" that the terms in force have, by severity."""
+        return self.severities.get(part, {}).get(language, {})
 
 
 class KnownVendor:
@@ -57,7 +62,6 @@ class KnownVendor:
                 brand = found.brand.plain() if found.brand else Brand()
                 format_for_country(brand.country)
                 files, product = brand_files(brand), brand.product or brand.company
-                self._vendor = Vendor(
-                    found.name, found.address, found.zone, files, found.links_paused, product, brand
-                )
+                whose = found.name, found.address, found.zone
+                self._vendor = Vendor(*whose, files, found.links_paused, product, brand, found.severities)
         return self._vendor or Vendor()

@@ -15,6 +15,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from garant.choices import Language
 from garant.events import (
     DowntimeCorrected,
     Event,
@@ -150,7 +151,7 @@ class PageProjection:
         self._judged: list[JudgedTerms] | None = None
         self._accepted_of: list[JudgedTerms] | None = None
         self._sla: tuple[SlaDocument, ...] = ()
-        self._sla_of: list[TermsVersion] = []
+        self._sla_of: tuple[list[TermsVersion], Language] | None = None
         self._update_components()
 
     def _update_components(self) -> None:
@@ -401,8 +402,9 @@ class PageProjection:
         now_ms: int,
         incidents: tuple[Incident, ...] = (),
         maintenance_texts: Mapping[str, MaintenanceText] = _NO_TEXTS,
+        language: Language = "en",
     ) -> Site:
-        """The page at `now_ms`, with what staff wrote."""
+        """The page at `now_ms`, with what staff wrote. `language` is the vendor's default."""
         for _ in self.refresh(now_ms):
             pass
         self._collect_changes()
@@ -429,10 +431,10 @@ class PageProjection:
             decides_credits=decides_credits(
                 self.state.terms.as_promised().on(self._now.today).terms, config.public_plans
             ),
-            sla=self._public_terms(),
+            sla=self._public_terms(language),
         )
 
-    def _public_terms(self) -> tuple[SlaDocument, ...]:
+    def _public_terms(self, language: Language) -> tuple[SlaDocument, ...]:
         state = self.state
         versions = list(state.terms.accepted)
         # Before the events are read, the built-in terms would seem to be in force whatever was published.
@@ -440,8 +442,9 @@ class PageProjection:
         built_in = state.terms.numbered(0)
         if self.config.sla_page and is_read and state.terms.is_promised(built_in.version):
             versions.insert(0, replace(built_in, terms=replace(built_in.terms, zone=state.terms.zone)))
-        if self.config.sla_page is not False and versions != self._sla_of:
-            self._sla, self._sla_of = public_terms(versions, self.config.public_plans), versions
+        if self.config.sla_page is not False and (versions, language) != self._sla_of:
+            self._sla = public_terms(versions, self.config.public_plans, language)
+            self._sla_of = versions, language
         return self._sla
 
     def _collect_changes(self) -> None:

@@ -106,7 +106,8 @@ def preview_routes(
             raise NotFound(f"the terms have no plan {plan}")
         versions = TermsVersions()
         publish_terms(versions, event, clock())
-        document = public_terms(versions.accepted, [plan] if plan else [])[-1]
+        default = page.brand.default_language(projection.config.language) if (page := site()) else language
+        document = public_terms(versions.accepted, [plan] if plan else [], default)[-1]
         shown = {"document": document, "version": document.versions[0], "today": event.effective_on}
         wording = terms_locale(language)
         return render("sla.html", language, assets, wording=wording, offered=[], is_dated=False, **shown)

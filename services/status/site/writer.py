@@ -156,9 +156,9 @@ class PageWriter:
             await asyncio.sleep(0)  # requests are answered in between
         has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
-        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance).with_brand(
-            texts.brand
-        )
+        language = texts.brand.default_language(self._projection.config.language)
+        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance, language)
+        site = site.with_brand(texts.brand)
         if texts.brand.zone and not self._projection.state.terms.accepted:
             site = replace(site, zone=texts.brand.zone)  # figures follow with the first terms
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)

@@ -8,36 +8,43 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import date
+from functools import partial
 from itertools import groupby
 
 from services.status.site.config import public_id
 from services.status.site.model import SlaDocument, SlaVersion
-from shared.locales.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES, Language
 from shared.terms.versions import TermsVersion
 from shared.terms.wording.describe import describe_terms, shown_version
 from shared.terms.wording.sections import Section
 
-_Words = list[Section] | None
+_Words = dict[Language, list[Section]] | None
 """What a version says to the customers of a plan; None where it has no such plan."""
 
 
-def public_terms(accepted: Sequence[TermsVersion], plans: Sequence[str]) -> tuple[SlaDocument, ...]:
+def public_terms(
+    accepted: Sequence[TermsVersion], plans: Sequence[str], default: Language = "en"
+) -> tuple[SlaDocument, ...]:
     """The base, and those of `plans` that any version has. The built-in terms are another vendor's promise,
-    so they are shown only if they are given among the `accepted` ones."""
+    so they are shown only if they are given among the `accepted` ones. `default` is the vendor's language."""
     private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
+    versions = partial(_versions, accepted, private=private, default=default)
     documents = (
-        SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, private)))
+        SlaDocument("" if plan is None else public_id(plan), plan, tuple(versions(plan)))
         for plan in (None, *dict.fromkeys(plans))
     )
     return tuple(document for document in documents if document.versions)
 
 
-def _versions(accepted: Sequence[TermsVersion], plan: str | None, private: set[str]) -> Iterator[SlaVersion]:
+def _versions(
+    accepted: Sequence[TermsVersion], plan: str | None, private: set[str], default: Language
+) -> Iterator[SlaVersion]:
     """The versions that changed something for `plan`, the earliest first."""
     by_date: dict[date, tuple[TermsVersion, _Words]] = {}
     for version in accepted:
         has_plan = plan is None or plan in version.terms.plans
-        words = describe_terms(version.terms, "en", plan) if has_plan else None
+        describe = partial(describe_terms, version.terms, plan=plan, default=default)
+        words = {language: describe(language) for language in LANGUAGES} if has_plan else None
         replaced = by_date.get(version.effective_on)
         if replaced is None or replaced[1] != words:
             by_date[version.effective_on] = version, words
@@ -49,5 +56,5 @@ def _versions(accepted: Sequence[TermsVersion], plan: str | None, private: set[s
                 shown_version(version.version, private),
                 version.effective_on,
                 changes[number][0].effective_on if number < len(changes) else None,
-                {language: describe_terms(version.terms, language, plan) for language in LANGUAGES},
+                words,
             )

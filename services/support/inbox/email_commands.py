@@ -27,6 +27,7 @@ from services.support.inbox.ingest_email import apply_decision
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.store import RELEASABLE
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import messages, ticket_message_ids
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices
@@ -187,9 +188,11 @@ def _open_ticket(
 ) -> tuple[str, bool]:
     """Open a ticket for an email (a row of `messages`); without a severity it is the one that its subject
     names."""
+    names = read_severity_words(connection, row.received_at).values()
+    severity = severity or parse_severity(row.subject or "", (), settings.address, names)
     new = NewTicket(
         requester,
-        severity or parse_severity(row.subject or "", (), settings.address) or settings.default_severity,
+        severity or settings.default_severity,
         row.received_at,
         email_origin(row.message),
         subject=row.subject,

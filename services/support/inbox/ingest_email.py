@@ -19,6 +19,7 @@ from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import read_attachments
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import lock_inbox
+from services.support.email.reading.severity import parse_severity
 from services.support.email.reading.threads import find_linked_ticket, link_message
 from services.support.email.sending.bounces import Bounce, parse_bounce
 from services.support.email.sending.outbox import get_email, is_own_message, record_bounce
@@ -28,6 +29,7 @@ from services.support.inbox.received_email import ReceivedEmail, parse_received_
 from services.support.inbox.store import HandledEmail, advance_position, store_message
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import ERASED
 from services.support.tickets.replies import queue_reply
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
@@ -180,9 +182,10 @@ def _open_ticket(
     clock: Clock,
 ) -> str:
     account = contact.account if contact else UNKNOWN_ACCOUNT
+    names = read_severity_words(connection, email.received_at).values()
     new = NewTicket(
         find_requester(connection, settings, account, contact, email.received_at),
-        email.severity,
+        parse_severity(email.parsed.subject, (), settings.address, names) or email.severity,
         email.received_at,
         email_origin(number),
         subject=email.parsed.subject,

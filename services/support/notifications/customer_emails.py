@@ -13,6 +13,7 @@ from garant.client.support.contacts import Contact, Recipient
 from garant.client.support.notifications import QueuedEmails
 from garant.email_address import InvalidAddress
 from garant.money import format_amount
+from garant.terms import ALL_WORDS_MOST
 from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
@@ -158,7 +159,9 @@ def queue_notice(
     **about: str,
 ) -> bool | None:
     """Queues the email of the template `purpose`. Returns whether it is new; None for an invalid address."""
-    rendered = render_email(purpose, to.language, {"name": to.name, **vendor_values(settings), **values})
+    values = {"name": to.name, **vendor_values(settings), **values}
+    whole = {"longest_value": ALL_WORDS_MOST} if purpose == "terms" else {}  # terms must not be cut short
+    rendered = render_email(purpose, to.language, values, **whole)
     email = write_email(settings, purpose, id, to, rendered, now, attachments=files)
     try:
         return queue_email(connection, id, purpose, email, contact=to.contact, **about)

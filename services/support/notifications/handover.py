@@ -11,7 +11,7 @@ from services.support.installation.profile.store import apply_profile
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
+from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_commands import find_person
 from services.support.tickets.ticket_events import get_ticket, note_customer_message
 from shared.alerts.wording import AlertText, alert_locale
@@ -27,9 +27,10 @@ def hand_over(connection: Connection, settings: SupportSettings, ticket: str, cl
     note_customer_message(connection, ticket)
     (name, address), (by, _) = (find_person(connection, one) for one in (row.assignee, row.assigned_by))
     is_due = row.due_at is not None and row.responded_at is None
+    names = severity_names(locale.language) | read_severity_words(connection, clock())[locale.language]
     values = {
         "subject": row.contact and row.subject,  # an email is erased with a contact, never with a stranger
-        "severity": severity_names(locale.language)[row.severity],
+        "severity": names[row.severity],
         "response_due": is_due and locale.instant(row.due_at, local_zone(connection, settings)),
         "assigned_by": by,
     }

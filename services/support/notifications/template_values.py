@@ -7,8 +7,6 @@ from datetime import date, timedelta
 from typing import Any
 from urllib.parse import quote
 
-from msgspec.structs import asdict
-
 from garant import events
 from garant.terms import Terms
 from garant.time import Instant
@@ -70,15 +68,16 @@ def deadline_values(
     language: Language,
     zone: str,
     console_url: str,
+    own_names: dict[str, str] | None = None,
 ) -> dict[str, Any]:
     """A deadline that is at risk or was missed; the severity is unknown if the ticket was not opened
-    here. Without a console there is no link to the ticket."""
+    here. Without a console there is no link to the ticket. `own_names` are the vendor's for severities."""
     return {
         "is_resolution": isinstance(event, events.ResolutionAtRisk | events.ResolutionMissed),
         "ticket": event.ticket,
         "account": event.account,
         "subscription": event.subscription,
-        "severity": "" if severity is None else severity_names(language)[severity],
+        "severity": "" if severity is None else (severity_names(language) | (own_names or {}))[severity],
         "due": format_instant(event.due_at, zone, language),
         "ticket_url": f"{console_url}/tickets/{quote(event.ticket, safe='')}" if console_url else "",
     }
@@ -90,18 +89,22 @@ def terms_values(
     language: Language,
     before: Terms | None = None,
     plans: Sequence[CustomerPlan] = (CustomerPlan(),),
+    default: Language = "en",
 ) -> dict[str, Any]:
     """New terms for each of the customer's `plans`, and how they differ from those `before`, if known."""
     locale, since = email_locale(language), event.effective_on
     others = {*terms.plans, *(before or terms).plans} - {one.plan for one in plans}
 
     def plan_values(one: CustomerPlan) -> dict[str, Any]:
-        new = describe_terms(terms, language, one.plan, since=since)
-        old = new if before is None else describe_terms(before, language, one.plan_before, since=since)
+        new = describe_terms(terms, language, one.plan, since, default)
+        old = new if before is None else describe_terms(before, language, one.plan_before, since, default)
         return {
             "name": one.plan or "",
             "subscriptions": list(one.subscriptions) if len(plans) > 1 else [],
-            "changes": [asdict(change) for change in compare_sections(old, new, locale.text("colon"))],
+            "changes": [
+                {"title": each.title, "before": _as_lines(*each.before), "after": _as_lines(*each.after)}
+                for each in compare_sections(old, new, locale.text("colon"))
+            ],
             "sections": [
                 {"title": section.title, "blocks": [_block_values(block) for block in section.blocks]}
                 for section in new
@@ -113,6 +116,7 @@ def terms_values(
         "effective": locale.day(since),
         "transition": terms_locale(language).text("transition"),
         "nothing": terms_locale(language).text("nothing"),
+        "binding_url": terms.binding_url or "",
         "is_compared": before is not None,
         "plans": [plan_values(one) for one in plans],
     }
@@ -120,5 +124,10 @@ def terms_values(
 
 def _block_values(block: Block) -> dict[str, Any]:
     if isinstance(block, Table):
-        return {"text": block.caption, "rows": block.labelled_rows()}
-    return {"text": block.text, "rows": []}
+        return {"lines": [block.caption], "rows": block.labelled_rows()}
+    return {"lines": _as_lines(block.text), "rows": []}
+
+
+def _as_lines(*statements: str) -> list[str]:
+    """An email's values are one line each, and a clause may have several."""
+    return " ".join(statements).splitlines()

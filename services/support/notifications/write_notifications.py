@@ -23,7 +23,7 @@ from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import TermsUnknown, find_notice
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import accepted_terms, local_zone
+from services.support.subscriptions.accepted_terms import accepted_terms, local_zone, read_severity_words
 from services.support.subscriptions.plans import read_subscription_names, read_terms
 from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
 from services.support.tickets.apply_events import is_about_resolution
@@ -135,10 +135,12 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
             if ticket is not None:
                 _check_warning(row, ticket, is_about_resolution(event))
             severity = None if ticket is None else ticket.severity
-            return lambda language: deadline_values(event, severity, language, zone, settings.console_url)
+            names, url = read_severity_words(connection, now), settings.console_url
+            return lambda language: deadline_values(event, severity, language, zone, url, names[language])
         case events.TermsNoticeDue():
             notice = find_notice(connection, event, local_date(now, zone))
-            return lambda language: terms_values(event, notice.terms, language, notice.before, notice.plans)
+            default = apply_profile(connection, settings).default_language
+            return lambda one: terms_values(event, notice.terms, one, notice.before, notice.plans, default)
     raise AssertionError(f"nobody is notified of {type(event).__name__}")
 
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from sqlalchemy import Connection, func, select
 
+from garant.choices import LANGUAGES
 from garant.terms import BUILT_IN
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions, terms_records
+from shared.calendar import local_date
 from shared.terms.store import read_accepted_terms
 from shared.terms.versions import TermsVersions
 
@@ -15,6 +19,15 @@ from shared.terms.versions import TermsVersions
 def accepted_terms(connection: Connection) -> TermsVersions:
     """The accepted terms, which the caller must not change. It takes one small query."""
     return read_accepted_terms(connection, terms_records)
+
+
+def read_severity_words(
+    connection: Connection, now: int, part: Literal["name", "definition"] = "name"
+) -> dict[str, dict[str, str]]:
+    """The names or definitions that the terms in force at `now` (ms) give, by language and severity."""
+    versions, default = accepted_terms(connection), read_profile(connection).language
+    severities = versions.on(local_date(now, versions.zone)).terms.severities
+    return {language: severities.pick(part, language, default) for language in LANGUAGES}
 
 
 def fixed_zone(connection: Connection) -> str | None:

@@ -18,7 +18,7 @@ from services.support.email.writing.translations import format_instant, severity
 from services.support.installation.profile.store import apply_profile
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone
+from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.participant_choices import address_digest
 from services.support.tickets.people.participants import read_participants
@@ -69,8 +69,9 @@ def _queue_acknowledgement(
     if _count_recent(connection, to.address, clock) >= settings.acknowledgements_per_hour:
         return "too-many"
     purpose = "uncovered" if due_at is None and not ticket.without_support else "acknowledgement"
-    zone, settings = local_zone(connection, settings), apply_profile(connection, settings)
-    rendered = render_acknowledgement(settings, ticket, to, due_at, clock(), zone, ticket.without_support)
+    zone, settings, now = local_zone(connection, settings), apply_profile(connection, settings), clock()
+    name = read_severity_words(connection, now)[to.language].get(ticket.severity, "")
+    rendered = render_acknowledgement(settings, ticket, to, due_at, now, zone, ticket.without_support, name)
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"
 
@@ -83,9 +84,11 @@ def render_acknowledgement(
     now: int,
     zone: str = "",
     without_support: bool = False,
+    own_name: str = "",
 ) -> RenderedEmail:
     """The email's text, with the deadline `due_at` (ms), or that no subscription covers the ticket. For one
-    `without_support` it says neither. `zone` is by default that of the settings."""
+    `without_support` it says neither. `zone` is by default that of the settings. `own_name` is the vendor's
+    name for the ticket's severity."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
@@ -97,7 +100,7 @@ def render_acknowledgement(
         values["subscription_ended"] = ticket.account != UNKNOWN_ACCOUNT
         return render_email("uncovered", to.language, values)
     values |= {
-        "severity": severity_names(to.language)[ticket.severity],
+        "severity": own_name or severity_names(to.language)[ticket.severity],
         "names": severity_keywords(to.language),
         "due": "" if due_at is None else format_instant(due_at, zone, to.language),
         "zone": zone,

@@ -137,6 +137,8 @@ TRAPS = {
     "base, add `windows: base`",
     "plan_lacks_promise": "the base promises this, but the plan's own section leaves it out; to follow the "
     "base, add `{key}: base`",
+    "language_missing": "is missing in the language {language}, whose readers see it in another one. Texts "
+    "that lack this language: {count}",
     "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "
     "that everywhere first: an older SLA service rejects them for good",
     "needs_request_counts": "needs counts from a Prometheus location with `requests`, or RequestsCounted "

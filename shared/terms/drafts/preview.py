@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from datetime import date
 from typing import Any
 
@@ -14,10 +15,12 @@ from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, Subscription
 from garant.client.reading import read
 from garant.client.status.terms import CHECK_TERMS, LIST_TERMS, TermsResponse
 from garant.client.support.contacts import LIST_CONTACTS
+from garant.client.support.profile import GET_BRAND
 from garant.errors import OperatorError
 from garant.events import TermsPublished
 from garant.terms import BUILT_IN, Interval, Plan, Terms
 from shared.terms.drafts.findings import Finding
+from shared.terms.drafts.own_words import compare_words, list_texts
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import fields_along, fields_of
@@ -34,6 +37,7 @@ class Row(Struct, frozen=True):
 
     A section that is null in either version has a row of its own, such as "outage", which says whether it is
     promised; its fields are UNSET where it is not. The row "plan" says that a plan is added or dropped.
+    The vendor's words have the rows of `compare_words`.
     """
 
     path: str
@@ -141,13 +145,21 @@ def preview_terms(
         years_without_holidays=sorted({year for some in lacking.values() for year in some}),
         plans_without_holidays=[] if lacking[None] else [name for name in draft.terms.plans if lacking[name]],
         customers=_find_customers(today, subscriptions, support) if draft.major else [],
-        warnings=find_traps(draft.terms, [terms_in(one) for one in versions])
+        warnings=find_traps(draft.terms, [terms_in(one) for one in versions], _ask_languages(draft, support))
         + find_currency_traps(draft.terms, max(today, draft.effective_on), subscriptions or ())
         + find_date_traps(
             draft.terms, draft.effective_on, since if is_first else None, draft.built_in_applied
         ),
         is_first=is_first,
     )
+
+
+def _ask_languages(draft: TermsPublished, support: ServiceClient) -> tuple[str, ...]:
+    """The vendor's languages; none where support cannot tell, or nothing needs translating."""
+    if list_texts(draft.terms):
+        with suppress(OperatorError):
+            return support.call(GET_BRAND, timeout_s=_TIMEOUT_S).offered_languages()
+    return ()
 
 
 def find_version_on(versions: Iterable[TermsResponse], day: date) -> TermsResponse | None:
@@ -179,7 +191,7 @@ def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange
                 rows += _compare_section(name, getattr(before, name), getattr(after, name), plan)
                 if name == "support":
                     holidays += _compare_holidays(before, after, plan)
-    return rows, holidays
+    return rows + [Row(*one) for one in compare_words(old, new)], holidays
 
 
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:

@@ -18,10 +18,12 @@ from garant.text import clean_text
 from shared.terms.drafts.draft_json import Draft, without_form
 from shared.terms.drafts.shorthand import BASE, use_shorthand
 from shared.terms.fields import kinds
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import Holiday, date_and_hours, format_holiday, read_holiday
 from shared.user_input.terms_values import format_hours, read_business_hours
+from shared.user_input.yaml_text import normalize_text
 
 _PLAIN = re.compile(r"[A-Za-z0-9][A-Za-z0-9./+-]*(?:[ _][A-Za-z][A-Za-z0-9./+-]*)*")
 _AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}
@@ -96,6 +98,8 @@ class _Writer:
 
     def _format_field(self, field: TermsField, value: Any, indent: str) -> tuple[str, list[str]]:
         """What follows the key on its line, and the lines below it."""
+        if field.key in WORD_KEYS and field.parts:
+            return "", list(_format_words(value, indent))
         if field.kind is kinds.HOLIDAYS:
             is_shared = value == self.shared_holidays
             if is_shared and self._has_anchor:
@@ -141,9 +145,25 @@ def _format_flow(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(value)
 
 
+def _format_words(words: Any, indent: str) -> Iterator[str]:
+    """The lines of clauses or severities. A text of several lines is a block, unless reading the file would
+    tidy that into another text."""
+    if isinstance(words, list):
+        for first, *others in (_format_words(clause, f"{indent}  ") for clause in words):
+            yield from (f"{indent}- {first.lstrip()}", *others)
+        return
+    for key, value in words.items():
+        if isinstance(value, str):
+            block = f"{key}: |-\n" + re.sub(r"(?m)^(?=.)", f"{indent}  ", value)
+            fits = "\n" in value and normalize_text(block, "") == block
+            yield indent + (block if fits else f"{key}: {_format_text(value)}")
+        else:
+            yield from (f"{indent}{key}:", *_format_words(value, f"{indent}  "))
+
+
 def _format_text(text: str) -> str:
     """Somebody's own text, in quotes where YAML would make something else of it."""
     if _PLAIN.fullmatch(text) and text.lower() != "null":
         return text
     is_visible = text.isprintable() and text == clean_text(text)
-    return yaml.safe_dump(text, default_style='"', allow_unicode=is_visible, width=10_000).rstrip("\n")
+    return yaml.safe_dump(text, default_style='"', allow_unicode=is_visible, width=200_000).rstrip("\n")

@@ -13,7 +13,7 @@ import yaml
 from msgspec import UNSET, Struct
 
 from garant.events import TermsPublished, TermsPublishedV3
-from garant.terms import CreditTerms, HolidayHours, Interval, Plan, PlanName, SupportTerms, Tiers
+from garant.terms import CreditTerms, HolidayHours, Interval, Plan, PlanName, SupportTerms, Texts, Tiers
 from shared.terms.drafts.contradictions import allowance_rows, find_contradictions, find_field_contradictions
 from shared.terms.drafts.draft_json import Draft, without_form
 from shared.terms.drafts.findings import find_model_check
@@ -30,7 +30,7 @@ from shared.user_input.numbers import find_currency, read_currency
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import fold_text, plain_text, read_choice
 from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
-from shared.user_input.yaml_text import read_file
+from shared.user_input.yaml_text import normalize_text, read_file
 
 _VALUES_MOST = 150_000
 """More than 100 plans with 1,000 holidays each have."""
@@ -49,9 +49,8 @@ def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
 
 def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished, Document]:
     """Like `read_terms_file`, with the document, which knows the line of each field."""
-    document = parse_document(
-        read_file(file), str(file), "version, effective_on, major and terms", _VALUES_MOST
-    )
+    source = read_file(file)
+    document = parse_document(source, str(file), "version, effective_on, major and terms", _VALUES_MOST)
     fields = TermsPublished.__struct_fields__
     written = {
         key: one
@@ -65,7 +64,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
             document.refuse(one.draft_path, one.message)
         if unresolved:  # reading would call each of them a wrong value, too
             document.check()
-    reader = _Reader(document)
+    reader = _Reader(document, normalize_text(source, str(file)).splitlines())
     draft = reader.read_struct(written, (Draft, TermsPublished, TermsPublishedV3), ())
     if draft is not UNSET:
         found = find_contradictions(draft.terms)
@@ -98,7 +97,7 @@ class _Null(str):
 def _as_typed(node: yaml.Node) -> Any:
     if isinstance(node, yaml.MappingNode):
         typed = {key.value: _as_typed(value) for key, value in node.value}
-        return typed | {key.value: one.value for key, one in node.value if _is_quoted_version(key, one)}
+        return typed | {key.value: one.value for key, one in node.value if _is_verbatim(key, one)}
     if isinstance(node, yaml.SequenceNode):
         return [_as_typed(value) for value in node.value]
     if node.tag == f"{TAG}null":
@@ -106,8 +105,11 @@ def _as_typed(node: yaml.Node) -> Any:
     return node.value.replace("_", "") if re.fullmatch(r"\d{1,3}(_\d{3})+", node.value) else node.value
 
 
-def _is_quoted_version(key: yaml.Node, value: yaml.Node) -> bool:
-    return key.value == "version" and isinstance(value, yaml.ScalarNode) and bool(value.style)
+def _is_verbatim(key: yaml.Node, value: yaml.Node) -> bool:
+    """A version in quotes and the vendor's own words are text, even where they look like a number."""
+    if not isinstance(value, yaml.ScalarNode) or value.tag == f"{TAG}null":
+        return False
+    return key.value in Texts.__struct_fields__ or (key.value == "version" and bool(value.style))
 
 
 def _says(written: Any, words: tuple[str, ...]) -> bool:
@@ -118,8 +120,8 @@ def _says(written: Any, words: tuple[str, ...]) -> bool:
 class _Reader:
     """Each method returns UNSET where it has noted a mistake, so that the rest is still read."""
 
-    def __init__(self, document: Document) -> None:
-        self._document = document
+    def __init__(self, document: Document, lines: list[str]) -> None:
+        self._document, self._lines = document, lines
         self._read: dict[KeyPath, Any] = {}
         self.conflicts: list[tuple[KeyPath, str]] = []
         """Why fields that are right by themselves do not go together. Contradictions say it better."""
@@ -208,6 +210,11 @@ class _Reader:
                 return self._read_choices(written, tuple(field.choices), at)
             case kinds.PLANS:
                 return {} if written == [] or _says(written, ("",)) else self._read_plans(written, at)
+            case kinds.WORDS:
+                return self._read_words(written, at)
+            case kinds.TEXTS if not isinstance(written, dict) or written.keys() - field.parts.keys():
+                languages = ", ".join(field.parts)
+                return self._refuse(at, f'must be texts in quotes by {languages}, like {{en: "..."}}')
             case kinds.PRICES:
                 return self._read_prices(written, at)
         if field.kind.is_rows:
@@ -230,6 +237,17 @@ class _Reader:
         return self.read_struct(
             field.kind.expand(plain_text(written)) if isinstance(written, str) else written, classes, at
         )
+
+    def _read_words(self, written: Any, at: KeyPath) -> Any:
+        """Without quotes, YAML ends a text at a #, and joins its lines."""
+        advice = "put the text in quotes, or write | and the text on the lines below"
+        if not written or not isinstance(written, str):
+            return self._refuse(at, f"has no text; remove this language, {advice}")
+        line = self._lines[find_line(self._document.root, at)[0] - 1]
+        is_unquoted = re.search(rf"""(^[\s-]*|[{{,]\s*){at[-1]}:(?!\s*["'|>&*])""", line)
+        if is_unquoted and (written not in line or re.search(rf"{re.escape(written)}\s+#", line)):
+            return self._refuse(at, f"would lose its line breaks, or what follows the #; {advice}")
+        return written
 
     def _read_plans(self, written: Any, at: KeyPath) -> Any:
         if not isinstance(written, dict):

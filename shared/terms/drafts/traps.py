@@ -34,6 +34,7 @@ from shared.terms.drafts import example_credits as example
 from shared.terms.drafts.contradictions import allowance_rows, day_lengths, find_same_thresholds, is_shorter
 from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
 from shared.terms.drafts.first_use import find_first_uses
+from shared.terms.drafts.own_words import find_missing_languages
 from shared.terms.drafts.quota_currency import find_quota_mismatch
 from shared.terms.rules import LONGER_PERIODS
 from shared.user_input.holiday_lines import date_and_hours
@@ -50,13 +51,16 @@ _OPTIONAL_PROMISES = (
 _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 
 
-def find_traps(terms: Terms, earlier: Sequence[Terms] | None = None) -> list[Finding]:
+def find_traps(
+    terms: Terms, earlier: Sequence[Terms] | None = None, languages: Sequence[str] = ()
+) -> list[Finding]:
     """The warnings about terms that have no contradictions, whenever they begin. Given the `earlier` terms,
-    it also warns of features that are used for the first time."""
+    it also warns of features that are used for the first time. `languages` are the vendor's, if known."""
     return [
         *find_in_all_plans(terms, _check_sections),
         *_check_unused(terms),
         *_check_plans(terms),
+        *find_missing_languages(terms, languages),
         *_check_plan_hours(terms, earlier or ()),
         *(() if earlier is None else find_first_uses(terms, earlier)),
     ]

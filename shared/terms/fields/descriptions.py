@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from shared.terms.wording.sections import Block, SectionKey
 
 NOTHING = ("null", "none", "~", "no", "false")
+WORD_KEYS = ("clauses", "severities", "binding_url")
+"""The fields of the terms that hold the vendor's own words."""
 
 
 class Description(Struct, frozen=True):
@@ -134,7 +136,27 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "plans": Description(
             kinds.PLANS, "a section replaces that of the base whole; one left out is the base's"
         ),
+        "clauses": _option(
+            kinds.ROWS,
+            "your own sections of the SLA page; they change no figure",
+            '[{title: {en: "Exclusions"}, text: {en: "Force majeure is not downtime."}}]',
+            item="clause",
+        ),
+        "severities": Description(
+            kinds.GROUP,
+            "your names and definitions, for the SLA page and the ticket form",
+            example='{down: {name: {en: "P1"}, definition: {en: "Nobody can work."}}}',
+        ),
+        "binding_url": _option(
+            kinds.TEXT,
+            "the legally binding text, which the SLA page only summarises",
+            "https://example.com/sla",
+        ),
     },
+    model.Clause: dict.fromkeys(("title", "text"), Description(kinds.TEXTS)),
+    model.Severities: dict.fromkeys(model.Severities.__struct_fields__, Description(kinds.GROUP)),
+    model.SeverityWords: dict.fromkeys(("name", "definition"), Description(kinds.TEXTS)),
+    model.Texts: dict.fromkeys(model.Texts.__struct_fields__, Description(kinds.WORDS)),
     model.Plan: _SECTIONS,
     model.UptimeTerms: {
         "target_percent": Description(kinds.PERCENT, "the uptime commitment for a calendar {period}"),

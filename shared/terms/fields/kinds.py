@@ -177,6 +177,8 @@ def _describe_claim(claim: Claim, locale: Locale) -> str:
 
 # Single values
 TEXT = ValueKind(str)
+WORDS = ValueKind()
+"""The vendor's own text in one language. It may be longer than other values, and have several lines."""
 CURRENCY = ValueKind(str)
 ZONE = ValueKind(str)
 DATE = ValueKind(values.read_day)
@@ -221,6 +223,8 @@ SECTION = ValueKind(
 WEEK = ValueKind(is_group=True)
 ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
 PLANS = ValueKind()
+TEXTS = ValueKind()
+"""WORDS by language."""
 PRICES = ValueKind(
     format=lambda prices: values.format_prices(prices) or "none",
     describe=lambda prices, _: values.format_prices(prices),

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey, Table
 
-_DETAILS = ("downtime", "maintenance", "credits")
+_DETAILS = ("downtime", "maintenance", "credits", "commitments")
 """These go with the promises that they explain. To say that they no longer apply would mislead: that credit
 is no longer owed, or that downtime during maintenance no longer counts."""
 
@@ -24,14 +24,19 @@ class SectionChange(Struct, frozen=True):
 
 def compare_sections(before: Sequence[Section], after: Sequence[Section], colon: str) -> list[SectionChange]:
     """The sections that differ, in the order of the page. `colon` stands between the cells of a row."""
-    titles = {section.key: section.title for section in (*before, *after)}
-    old, new = ({section.key: section.blocks for section in side} for side in (before, after))
+    titles = {_subject(section): section.title for section in (*before, *after)}
     changes = []
-    for key in get_args(SectionKey):
-        was, now = old.get(key, ()), new.get(key, ())
-        if set(was) != set(now) and (now or key not in _DETAILS):
-            changes.append(SectionChange(titles[key], _only_in(was, now, colon), _only_in(now, was, colon)))
+    for subject, title in sorted(titles.items(), key=lambda one: get_args(SectionKey).index(one[0][0])):
+        was = [block for one in before if _subject(one) == subject for block in one.blocks]
+        now = [block for one in after if _subject(one) == subject for block in one.blocks]
+        if set(was) != set(now) and (now or subject[0] not in _DETAILS):
+            changes.append(SectionChange(title, _only_in(was, now, colon), _only_in(now, was, colon)))
     return changes
+
+
+def _subject(section: Section) -> tuple[SectionKey, str]:
+    """Clauses share one key, so their titles tell them apart."""
+    return section.key, section.title if section.key == "clause" else ""
 
 
 def _only_in(blocks: Sequence[Block], others: Sequence[Block], colon: str) -> list[str]:
@@ -47,5 +52,5 @@ def _only_in(blocks: Sequence[Block], others: Sequence[Block], colon: str) -> li
         if isinstance(other, Table) and [row[0] for row in other.rows] == [row[0] for row in block.rows]:
             # Only where no row came or went does a row make sense without the others.
             rows = [row for row in rows if row not in other.labelled_rows()]
-        statements += [block.caption, *(f"{label}{colon}{value}." for label, value in rows)]
+        statements += [block.caption, *(f"{label}{colon}{value.removesuffix('.')}." for label, value in rows)]
     return statements

@@ -15,19 +15,24 @@ from shared.locales.locale import Language
 from shared.terms.rules import pays_even_if_met
 from shared.terms.wording import credits, support, uptime
 from shared.terms.wording.locale import terms_locale
-from shared.terms.wording.sections import Block, Section, SectionKey
+from shared.terms.wording.own_words import add_own_words
+from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey
 from shared.user_input.words import fold_text
 
 
 def describe_terms(
-    terms: Terms, language: Language, plan: str | None = None, since: date = date.min
+    terms: Terms,
+    language: Language,
+    plan: str | None = None,
+    since: date = date.min,
+    default: Language = "en",
 ) -> list[Section]:
     """The sections that `plan` has (None, or an unknown one: the base), in the order of the SLA page.
 
     `terms` is the whole document, because a gap in the measurements is judged by the base under every plan.
-    Holidays before `since` are left out.
+    Holidays before `since` are left out. Where the vendor's words lack `language`, they are in `default`.
     """
-    locale, own = terms_locale(language), terms.for_plan(plan)
+    locale, own = terms_locale(language).with_severities(terms.severities, default), terms.for_plan(plan)
     blocks: dict[SectionKey, Iterable[Block]] = {}
     if own.uptime is not None:
         blocks["uptime"] = uptime.describe_promise(locale, own.uptime, own.zone)
@@ -59,7 +64,20 @@ def describe_terms(
     if pays_even_if_met(own.uptime):
         titles["uptime_credit"] = locale.text("title_downtime_credit")
     sections = (Section(key, titles[key], tuple(its)) for key, its in blocks.items())
-    return [one for one in sections if one.blocks]
+    return add_own_words(locale, terms, [one for one in sections if one.blocks], default)
+
+
+def list_added_sentences(terms: Terms, language: Language) -> dict[str, list[str]]:
+    """What the SLA page of any plan says although the vendor did not choose it, by the section's title."""
+    added: dict[str, dict[str, None]] = {}
+    for plan in (None, *terms.plans):
+        for section in describe_terms(terms, language, plan):
+            for block in section.blocks:
+                if isinstance(block, Paragraph) and block.is_added:
+                    added.setdefault(section.title, {})[block.text] = None
+    locale = terms_locale(language)
+    added[locale.text("title_transition")] = {locale.text("transition"): None}
+    return {title: list(texts) for title, texts in added.items()}
 
 
 def shown_version(version: str, private_plans: Iterable[str]) -> str:

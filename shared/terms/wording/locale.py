@@ -2,30 +2,50 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from copy import copy
 from decimal import Decimal
 from functools import cache
 from itertools import groupby
 
-from garant.terms import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Week
+from garant.terms import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Severities, Week
 from shared.locales.durations import nowrap
 from shared.locales.locale import Language, Locale, plural_form, read_translations
 from shared.terms.wording.sections import Paragraph, Table
 
+_CHOSEN = {
+    *("target", "zone", "minimum", "step", "maintenance", "excluded_as_up", "limit", "termination"),
+    *("uptime_credit", "outage_credit", "response_credit", "credit_minimum", "at_end_forfeited"),
+    *("claim_any_time", "claim_within", "claim_same_day", "clock_always", "clock_mixed"),
+    *("quota", "quota_warnings", "binding", "nothing"),
+}
+"""The paragraphs, by key or by key and variant, that say only what the vendor chose through a field, as every
+table does. The review points out all others as Garant's own, so it cannot miss a new one."""
+
 
 class TermsLocale(Locale):
     """A language, with the words of the terms."""
+
+    _own_names: Mapping[str, str] = {}
 
     def __init__(self, language: Language) -> None:
         super().__init__(language, read_translations("shared.terms.wording", "translations", language))
 
     @property
     def severity_names(self) -> dict[str, str]:
-        return {severity: self.spell(name) for severity, name in self.translations["severity_names"].items()}
+        usual = self.translations["severity_names"]
+        return {severity: self._own_names.get(severity) or self.spell(usual[severity]) for severity in usual}
+
+    def with_severities(self, severities: Severities, default: Language) -> TermsLocale:
+        """A copy that calls the severities as the vendor does, if need be in its `default` language."""
+        locale = copy(self)
+        locale._own_names = severities.pick("name", self.language, default)
+        return locale
 
     def paragraph(self, key: str, variant: str = "", **values: object) -> Paragraph:
         """The translation of `key`, or of `key_variant`, as the statement about `key`."""
-        return Paragraph(key, self.text(f"{key}_{variant}" if variant else key, **values))
+        name = f"{key}_{variant}" if variant else key
+        return Paragraph(key, self.text(name, **values), is_added=_CHOSEN.isdisjoint((key, name)))
 
     def share(self, percent: Decimal | int) -> str:
         """ "99,5 %"."""

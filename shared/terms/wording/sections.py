@@ -7,6 +7,8 @@ from typing import Literal
 from msgspec import Struct
 
 SectionKey = Literal[
+    "binding",
+    "commitments",
     "uptime",
     "downtime",
     "maintenance",
@@ -18,14 +20,18 @@ SectionKey = Literal[
     "support",
     "response_credit",
     "quota",
+    "severities",
+    "clause",
 ]
 
 
 class Paragraph(Struct, frozen=True):
-    """One statement. `key` says what it is about, and is the same in every language and for any figures."""
+    """One statement. `key` says what it is about, and is the same in every language and for any figures.
+    `is_added`: the vendor did not choose it through a field. Only a clause's `text` has several lines."""
 
     key: str
     text: str
+    is_added: bool = False
 
 
 class Table(Struct, frozen=True):

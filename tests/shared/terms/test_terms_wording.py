@@ -8,8 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from garant.terms import BUILT_IN, Claim, CreditTerms, Terms
+from garant.terms import BUILT_IN, LONGEST_WORDS, Claim, CreditTerms, Terms
 from shared.locales.locale import LANGUAGES, read_translations
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import all_fields
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
@@ -150,6 +151,7 @@ def test_no_field_is_forgotten():
     changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys() | BLOCKS.keys()
     changed |= {"share_of"}  # it needs a longer period: see the next test
     changed |= {"measure", "every_minutes"}  # they exclude other fields: see test_sentences
+    changed |= {*WORD_KEYS, *LONGEST_WORDS, *LANGUAGES}  # the vendor's words: see test_sla_page
     changed |= {field.key for field in all_fields() if field.statement}  # their examples are tested
     assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}
 

@@ -2,6 +2,7 @@
 
 import re
 from datetime import date
+from html import escape
 from urllib.parse import urljoin
 
 import pytest
@@ -13,7 +14,10 @@ from garant.terms import BUILT_IN, Plan
 from services.status.history.projection import PageProjection
 from services.status.pages.page_folder import PageFolder
 from services.status.site.config import parse, public_id
+from services.status.terms.public_terms import public_terms
+from shared.terms.versions import TermsVersion, no_terms
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
+from tests.own_words import EXCLUSIONS, URL, with_words
 from tests.sla.story import instant, state, terms_with
 from tests.status import sites
 from tests.status.projected_page import SILENT_AFTER
@@ -176,3 +180,39 @@ def test_the_pages_name_the_built_in_promise_only_if_it_applied(tmp_path, applie
     naming = {path for path, text in files(tmp_path, shown).items() if "99.5" in text}
     assert naming > {"en/sla/first/index.html", "en/index.html"} if applied else not naming
     assert shown.decides_credits == applied
+
+
+def worded(name, day, **changed):
+    return terms_event(name, date.fromisoformat(day), False, with_words(**changed))
+
+
+def test_the_vendors_words_are_text_in_every_language(tmp_path):
+    written = files(tmp_path, site(worded("1", "2026-01-01")))
+    english, italian = written["en/sla/index.html"], written["it/sla/index.html"]
+    assert (
+        english.index("only a summary") < english.index(f'href="{escape(URL)}"') < english.index("We promise")
+    )
+    for page in (english, italian):
+        assert escape(EXCLUSIONS) in page
+        assert page.count(escape("P1 <i>{0}")) == 2  # beside its response time and its definition
+        assert "Nobody can work." in page
+        assert re.findall(r'id="(clause-\d)"', page) == ["clause-1", "clause-2"]
+
+
+def test_a_missing_language_shows_the_vendors_default():
+    [document] = public_terms([TermsVersion("1", date.min, with_words(), 1)], [], "de")
+    assert [one.title for one in document.versions[0].sections["it"][-2:]] == ["Ausschlüsse", "Anspruch"]
+
+
+def test_a_change_of_words_in_one_language_is_a_version(tmp_path):
+    old, new = ([{"title": {"en": "A"}, "text": {"en": "B", "de": text}}] for text in ("alt", "neu"))
+    written = files(
+        tmp_path, site(worded("1", "2026-01-01", clauses=old), worded("2", "2026-06-01", clauses=new))
+    )
+    assert ">neu<" in written["de/sla/index.html"]
+    assert ">alt<" in written["de/sla/2026-01-01/index.html"]
+
+
+def test_terms_of_nothing_but_words_still_say_that_they_promise_nothing(tmp_path):
+    event = terms_event("1", date(2026, 1, 1), False, with_words(no_terms("UTC").terms))
+    assert "make no commitments" in files(tmp_path, site(event))["en/sla/index.html"]

@@ -4,6 +4,7 @@ import asyncio
 import signal
 from datetime import date, timedelta
 from decimal import Decimal
+from html import escape
 
 import pytest
 from msgspec.structs import replace
@@ -27,6 +28,7 @@ from shared.locales.locale import LANGUAGES
 from shared.terms.wording.describe import describe_terms
 from shared.topics import NOTICES
 from tests.ordered_producer import ordered_producer
+from tests.own_words import EXCLUSIONS, MARKUP, URL, clause, with_words
 from tests.stored_terms import store_terms
 from tests.support.email.test_email_templates import OTHER_TERMS, render_terms
 from tests.support.notifications.test_notifications import YEAR, Support, notice, subscribed
@@ -201,3 +203,26 @@ async def test_the_service_writes_the_email_from_what_is_on_the_topics(topics, t
     text = " ".join(support.emails()["terms/v2/A-1/C-1"].text.split())
     engine.dispose()
     assert "Before: We promise an uptime of at least 99.5% in each calendar month. New: We promise" in text
+
+
+def test_a_version_that_changes_only_words_says_which(support):
+    long = "Start " + "of a long paragraph " * 400 + "end."
+    before = with_words(clauses=[clause("Stays.", "Kept"), clause("Goes.", "Dropped")])
+    after = with_words(
+        clauses=[clause(f"{EXCLUSIONS}\n|= x\n{long}", "Added"), clause("Stays.", "Kept")],
+        severities={"down": {"name": {"de": "Notfall"}, "definition": {"en": "All is down."}}},
+        binding_url="https://fjord.example/new",
+    )
+    changes, _, summary = email(support, before, after, on_plan(None))[0].partition("Your terms in summary")
+    assert f"Before: {URL} New: https://fjord.example/new" in changes
+    assert "Dropped ------- No longer applies: Goes." in changes
+    assert "Notfall: All is down. " in changes
+    assert ("Stays." in changes, "Stays." in summary) == (False, True)
+    assert all(MARKUP in part and long in part for part in (changes, summary))
+
+
+def test_the_vendors_words_are_text_with_their_lines():
+    rendered = render_terms("en", with_words())
+    assert "\n- your own acts\n" in rendered.text
+    assert escape(MARKUP) in rendered.html
+    assert f'<a href="{escape(URL)}">' in rendered.html

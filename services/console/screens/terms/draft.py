@@ -30,7 +30,7 @@ from services.console.screens.terms.findings import (
 )
 from services.console.screens.terms.first_terms import drop_upgrade_warning, read_first_terms
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
-from services.console.screens.terms.plan_switch import go_to_other_part, wants_other_part
+from services.console.screens.terms.plan_switch import go_to_other_part, show_part, wants_other_part
 from services.console.screens.terms.review import describe_changes, describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.section_fields import SEVERITIES
@@ -45,6 +45,7 @@ from services.console.screens.terms.terms_fields import (
     read_terms,
     write_fields,
 )
+from services.console.screens.terms.word_fields import list_word_inputs
 from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison, sum_optional_figures
@@ -52,8 +53,10 @@ from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import all_fields
 from shared.terms.versions import no_terms
+from shared.terms.wording.describe import list_added_sentences
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
 
@@ -90,8 +93,8 @@ def submit(request: StaffRequest) -> Response:
     """Adds public holidays or a row to the form, goes to another plan, compares its terms with last year,
     shows them for review, or publishes what was reviewed."""
     form, then = request.form, request.form.values.get("then", "")
-    if then == "edit" or then in _ROW_BUTTONS:
-        return _render(request)
+    if then == "edit" or then in _ROW_BUTTONS or then in SHAPES:
+        return _render(request, shape=then)
     has_region = form.values.get("region", "").strip() and form.values.get("has-support", "own") == "own"
     if then == "holidays" or has_region:  # also for Enter in that field
         today, home = request.today, request.profile.country or "CH"
@@ -189,7 +192,9 @@ def _render(
         shape = "simple"
     if shape in SHAPES or can_choose_zone:
         usual = shape_terms(shape if shape in SHAPES else "built-in", currency=request.profile.currency)
-        start = msgspec.to_builtins(usual)
+        start = {key: start.get(key) for key in WORD_KEYS} | msgspec.to_builtins(usual)
+    if shape in SHAPES and request.form.values:
+        show_part(request.form, start, None)
     spare = shape_terms("built-in", currency=request.profile.currency)
     fields = request.form.values or write_fields(start, spare=spare)
     plan, plans = find_open_plan(fields), read_plans(fields)
@@ -220,6 +225,7 @@ def _render(
         base_values=describe_followable(base.get("support"), request.locale),
         regions=suggest_regions(request.locale.language, request.profile.country or "CH"),
         added=added,
+        **list_word_inputs(fields, request.profile),
         **(comparison or _comparison_values("", None)),
     )
     response.headers["Garant-Draft"] = "keep"
@@ -243,6 +249,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
         sections=describe_rows(preview, request.locale),
         changes=describe_changes(preview, request.locale),
         name_plans=name_plans,
+        added=list_added_sentences(terms.terms, request.locale.language),
         warnings=group_warnings(warnings, request.locale),
         customers=named,
         waiting=sum(not one.addresses for one in customers),

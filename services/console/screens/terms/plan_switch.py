@@ -15,9 +15,10 @@ from services.console.screens.terms.terms_fields import (
     read_terms,
     write_fields,
 )
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.user_input.words import fold_text
 
-_OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone", "built_in_applied")
+_OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone", "built_in_applied", *WORD_KEYS)
 
 
 def wants_other_part(form: Form) -> bool:
@@ -54,6 +55,7 @@ def go_to_other_part(form: Form) -> None:
 
 
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
-    """Fills the form with the base of `terms`, or with one of their plans."""
-    kept = {name: value for name, value in form.values.items() if name in _OF_ALL_PARTS}
+    """Fills the form with the base of `terms`, or with one of their plans. The vendor's words stay."""
+    kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in _OF_ALL_PARTS}
+    terms = {"plans": {}} | terms | dict.fromkeys(WORD_KEYS)
     form.values = {**write_fields(terms, plan, read_followed(form.values, terms)), **kept, "then": "moved"}

@@ -30,6 +30,7 @@ _SECTIONS = (
     "credit_conditions",
     "fine_points",
     "holidays",
+    "own_words",
 )
 
 

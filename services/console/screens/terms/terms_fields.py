@@ -18,6 +18,8 @@ from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
 from services.console.screens.terms.followed_fields import FOLLOWABLE, Followed, find_followed, follow_base
 from services.console.screens.terms.section_fields import SECTIONS, read_section, write_section
+from services.console.screens.terms.word_fields import read_words, write_words
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
 
 PLANS_MOST = field_at("plans").max_length
@@ -45,6 +47,8 @@ def write_fields(
         }
         fields |= {"base": json.dumps(base), "open_plan": str(list(plans).index(plan) + 1)}
         fields |= write_field("plan_name", NAME, plan)
+    for name in WORD_KEYS:
+        fields |= write_words(terms.get(name), name)
     for name in SECTIONS:
         fields[f"has-{name}"] = "base" if name not in shown else "none" if shown[name] is None else "own"
         candidates = (shown.get(name), base[name], spare_sections.get(name, {}))
@@ -64,6 +68,7 @@ def read_terms(form: Form, zone: str) -> dict[str, Any]:
             form.refuse("plan_name", "plan_exists")
         renamed = dict((name, typed) if one == open_plan else (one, plans[one]) for one in plans)
         terms = {"zone": zone, **read_base(form.values), "plans": renamed}
+    terms |= read_words(form)
     if not form.errors:
         follow_base(terms, read_followed(form.values, terms))
     return terms
@@ -104,8 +109,9 @@ def name_open_plan(fields: Mapping[str, str], terms: dict[str, Any]) -> str | No
 
 
 def list_hidden_fields(fields: Mapping[str, str]) -> dict[str, str]:
-    """The fields that nobody types into."""
-    return {name: value for name, value in fields.items() if _HIDDEN.fullmatch(name)}
+    """The fields that nobody types into. The vendor's words are among them while the form shows a plan."""
+    words = WORD_KEYS if "open_plan" in fields else ()
+    return {name: text for name, text in fields.items() if _HIDDEN.fullmatch(name) or name.startswith(words)}
 
 
 def _read_sections(form: Form, *, is_plan: bool) -> dict[str, Any]:

@@ -17,8 +17,10 @@ from services.console.screens.terms.wording import (
     describe_options,
     describe_value,
     describe_week,
+    find_label,
 )
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.terms.drafts.own_words import compare_words
 from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
 from shared.terms.holidays import find_last_holiday, need_more_holidays
@@ -54,15 +56,17 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
     # The time before the first terms, in which nothing was promised, is not a version to look at.
     listed = [one for one in versions if one.effective_on or one.version != no_terms(one.zone).version]
     groups = {name: [one for one in listed if _group_of(one) == name] for name in names}
+    terms = terms_in(shown)
     return request.render(
         "versions.html",
         groups=groups,
         has_published_none=not any(one.effective_on and one.state != "rejected" for one in versions),
         shown=shown,
         shown_group=_group_of(shown),
-        terms=terms_in(shown),
+        terms=terms,
         has_built_in_zone=shown.zone == BUILT_IN.zone,
         headings=HEADINGS,
+        words=[(find_label(at, request.locale)[1], text) for at, _, text in compare_words(BUILT_IN, terms)],
         describe=partial(describe_value, locale=request.locale),
         options=partial(describe_options, locale=request.locale),
         differences=partial(describe_differences, locale=request.locale),

@@ -12,6 +12,7 @@ from garant.terms import WEEKDAYS, Plan, SupportTerms, Week
 from services.console.screens.terms.followed_fields import FOLLOWABLE
 from shared.locales.locale import Locale
 from shared.terms.fields import kinds
+from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import TermsField, field_at, fields_along, fields_of, values_in
 
 HEADINGS = {name: section.heading for name, section in fields_of(Plan).items()}
@@ -30,6 +31,8 @@ def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
 def find_label(path: str, locale: Locale) -> tuple[str, str]:
     """The key of the heading and the label of a field such as "uptime.target_percent", or of the field that
     has `path` in it."""
+    if path.startswith(WORD_KEYS):
+        return "own_words", _label_words(path, locale)
     if not (fields := list(fields_along(path))):  # the plan, or the effective date
         return "general", locale.text(path)
     while not fields[-1].label:
@@ -44,6 +47,8 @@ def find_label(path: str, locale: Locale) -> tuple[str, str]:
 
 def describe_value(path: str, value: Any, locale: Locale) -> str:
     """The value of a field; a dash for UNSET, which stands for a section that is not promised."""
+    if path.startswith(WORD_KEYS):
+        return value or "–"
     if path == "plan":
         return locale.text("plan_offered" if value else "plan_not_offered")
     return _describe(field_at(path), value, locale)
@@ -98,6 +103,15 @@ def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
         (locale.text("days_from_to", first=days[0], last=days[-1]) if days[1:] else days[0], text)
         for days, text in runs
     ]
+
+
+def _label_words(path: str, locale: Locale) -> str:
+    """ "Clause 1 · Title (de)" for "clauses.0.title.de". The path of a warning has no language."""
+    if "." not in path:
+        return locale.text(path)
+    _, part, key, *language = path.split(".")
+    owner = locale.text("clause", n=int(part) + 1) if part.isdigit() else locale.text(f"severity_{part}")
+    return " ".join([owner, "·", locale.text(f"words_{key}"), *(f"({one})" for one in language)])
 
 
 def _label(field: TermsField, locale: Locale) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from typing import get_args
 
 from garant.events import Severity
@@ -15,7 +15,7 @@ from shared.locales.locale import LANGUAGES
 
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 
-_BRACKETED = re.compile(r"\s*\[([^\[\]]{1,40})\]")
+_BRACKETED = re.compile(r"\s*\[([^\[\]]{1,60})\]")
 
 
 def _plain(text: str) -> str:
@@ -32,12 +32,16 @@ _WORDS: dict[str, Severity] = {
 }
 
 
-def parse_severity(subject: str, recipients: Iterable[str], our_address: str) -> Severity | None:
+def parse_severity(
+    subject: str, recipients: Iterable[str], our_address: str, own_names: Collection[Mapping[str, str]] = ()
+) -> Severity | None:
     """The severity that an email names, None if it names none: the first of the words in brackets in front
-    of the subject that is one, else the part behind the + of our own address."""
+    of the subject that is one, else the part behind the + of our own address. `own_names` are the vendor's
+    names by severity, in each language; the keywords, which emails tell customers, keep their meaning."""
+    words = {_plain(its[one]): one for one in SEVERITIES[::-1] for its in own_names if one in its} | _WORDS
     text, at = strip_subject(subject), 0
     while found := _BRACKETED.match(text, at):
-        if (severity := _WORDS.get(_plain(found[1]))) is not None:
+        if (severity := words.get(_plain(found[1]))) is not None:
             return severity
         at = found.end()
     details = [_plain(plus_detail(one, our_address) or "") for one in recipients]

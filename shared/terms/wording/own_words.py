@@ -1,0 +1,30 @@
+"""What the vendor wrote, as sections: the link to the binding text, the severities and the clauses."""
+
+from __future__ import annotations
+
+from garant.terms import Terms
+from shared.locales.locale import Language
+from shared.terms.wording.locale import TermsLocale
+from shared.terms.wording.sections import Paragraph, Section, Table
+
+
+def add_own_words(
+    locale: TermsLocale, terms: Terms, promises: list[Section], default: Language
+) -> list[Section]:
+    """The sections of the `promises` with the vendor's words around them. A text that the language lacks is
+    shown in the `default` language, or else in any."""
+    languages, before, after = (locale.language, default), [], []
+    if terms.binding_url:
+        link = Paragraph("binding_url", terms.binding_url)
+        before.append(Section("binding", locale.text("title_binding"), (locale.paragraph("binding"), link)))
+    if definitions := terms.severities.pick("definition", *languages):
+        rows = tuple((locale.severity_names[severity], text) for severity, text in definitions.items())
+        head = locale.text("head_severity"), locale.text("head_definition")
+        table = Table("severities", locale.text("severities"), head, rows)
+        after.append(Section("severities", locale.text("title_severities"), (table,)))
+    for clause in terms.clauses:
+        text = Paragraph("clause", clause.text.pick(*languages))
+        after.append(Section("clause", clause.title.pick(*languages), (text,)))
+    if not promises and (before or after):  # pages and emails say it themselves where there is no section
+        promises = [Section("commitments", locale.text("title_commitments"), (locale.paragraph("nothing"),))]
+    return [*before, *promises, *after]
