@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from garant.events import Credit
 from garant.money import round_half_up
 from garant.terms import Terms, Tiers
-from shared.terms.rules import allowed_downtime, pays_even_if_met, reaches_uptime, tiers_above
+from shared.terms.rules import exceeds_allowance, pays_even_if_met, reaches_uptime, tiers_above
 
 
 class UptimeBasis(Struct, frozen=True):
@@ -32,11 +32,10 @@ class UptimeBasis(Struct, frozen=True):
 
     def is_earned_by(self, down_ms: int, of_ms: int) -> bool:
         """Whether `down_ms` of downtime in `of_ms` miss the commitment and reach the tier or the blocks."""
-        if down_ms - allowed_downtime(of_ms, self.target_percent) < self.beyond_allowance_ms:
-            return False
         tier, counted_ms = self.below_percent, down_ms - self.in_longer_cuts_ms
         is_in_tier = tier is None or not reaches_uptime(of_ms, counted_ms, tier)
-        return is_in_tier and not reaches_uptime(of_ms, down_ms, self.target_percent)
+        has_blocks = exceeds_allowance(of_ms, down_ms, self.target_percent, self.beyond_allowance_ms)
+        return is_in_tier and has_blocks and not reaches_uptime(of_ms, down_ms, self.target_percent)
 
 
 def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None:

@@ -106,6 +106,11 @@ def block_allowance(measured_ms: int, percent: Decimal) -> int:
     return -(-allowed_downtime(measured_ms, percent) // 1)
 
 
+def exceeds_allowance(measured_ms: int, down_ms: int, percent: Decimal, by_ms: int) -> bool:
+    """Whether the downtime is at least `by_ms` more than an uptime of `percent` allows."""
+    return down_ms - block_allowance(measured_ms, percent) >= by_ms
+
+
 def time_in_blocks(rule: Blocks, allowed_ms: int, down_ms: int, counted_ms: int) -> int:
     """The downtime (ms) that the rule divides into blocks. `counted_ms` is `down_ms` without the long
     outages, which have credits of their own. Those use up the allowance first, which favours the customer."""
