@@ -35,6 +35,7 @@ from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
 from tests.sla.story import (
     Story,
     announced,
@@ -151,7 +152,9 @@ def edge_history(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("random_history", [edge_history, history, plan_history, plan_support_history])
+@pytest.mark.parametrize(
+    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history]
+)
 @pytest.mark.parametrize("seed", range(tries(24)))
 def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_then(random_history, seed):
     rng, recorded = Random(seed), random_history(seed)
@@ -183,6 +186,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
         (support_history, range(tries(12))),
         (plan_support_history, [*range(tries(12)), 966]),
         (v3_history, range(tries(8))),
+        (v4_history, range(tries(16))),
     ],
 )
 def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(random_history, seeds):
@@ -215,6 +219,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),
         (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
+        (v4_history, range(tries(16))),
     ],
 )
 def test_the_file_gives_the_late_facts_of_the_journal(random_history, seeds):

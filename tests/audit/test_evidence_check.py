@@ -29,6 +29,7 @@ from tests.audit.test_evidence import Entries, edge_history
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_v4_histories import v4_history
 from tests.sla.story import (
     Story,
     announced,
@@ -153,7 +154,9 @@ def test_an_erasure_cannot_pass_for_the_probes_own(story):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("random_history", [edge_history, history, plan_history, plan_support_history])
+@pytest.mark.parametrize(
+    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history]
+)
 @pytest.mark.parametrize("seed", range(tries(12)))
 def test_an_honest_vendor_is_never_accused(random_history, seed):
     rng, past, kept = Random(seed), History(), []

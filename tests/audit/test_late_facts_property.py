@@ -31,9 +31,11 @@ from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
 
 SEEDS = {
     v3_history: range(tries(40)),
+    v4_history: range(tries(24)),
     plan_history: range(tries(12)),
     plan_support_history: range(tries(12)),
     history: range(tries(12)),
@@ -85,7 +87,8 @@ def note_results(results, event):
     subject = kind, event[kind] if kind in ("credit", "ticket") else (event["subscription"], event[kind][:7])
     if name == "MonthClosed":  # it leaves out the fields that are at their defaults
         results |= {key: None for key in results if key[:2] == subject}
-        event |= {field: value for field, value in event.pop("quarter", {}).items() if field != "down_ms"}
+        period = event.pop("quarter", {}) | event.pop("year", {})
+        event |= {field: value for field, value in period.items() if field != "down_ms"}
         event["met"] = "missed" if event["met"] is False else None
     elif "due_at" in event and name != "ResponseDue":  # which follows a verdict without withdrawing it
         deadline = "response" if name.startswith("Response") else "resolution"
@@ -172,8 +175,8 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
 def test_no_event_restates_a_closed_month_without_a_late_fact():
     """An event can reach back without stating a past time, as the withdrawal of a cancellation does."""
     restated = 0
-    for random_history in history, plan_history:
-        for seed in SEEDS[random_history]:
+    for random_history in history, plan_history, v4_history:
+        for seed in SEEDS[random_history][: tries(12)]:
             entries = read_entries(random_history, seed)
             for index, entry in enumerate(entries):
                 if isinstance(entry.event, NEVER_LATE) or make_timely(entry, "UTC"):

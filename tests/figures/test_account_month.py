@@ -17,6 +17,7 @@ from garant.time import MINUTE, parse_instant
 from services.sla.figures.account_month import read_account_month
 from tests.figures.replicas import replica_of
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_v4_histories import v4_history
 from tests.sla import other_terms, support_story
 from tests.sla.story import (
     HOUR,
@@ -226,15 +227,19 @@ def story_of(lines):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(8), 78])
-def test_the_outages_of_a_closed_month_add_up_to_its_downtime(seed):
-    story = story_of(plan_history(seed))
+@pytest.mark.parametrize(
+    ("random_history", "seed"),
+    [*((plan_history, seed) for seed in (*range(8), 78)), *((v4_history, seed) for seed in (3, 11, 45, 84))],
+)
+def test_the_outages_of_a_closed_month_add_up_to_its_downtime(random_history, seed):
+    story = story_of(random_history(seed))
     replica = replica_of(story)
     closed = {
         (each.subscription, each.month): each for each in story.emitted if type(each) is events.MonthClosed
     }
     assert closed
     for event in closed.values():
+        is_shown = event.window_ms and story.projection.history.terms.is_promised(event.terms)
         figures = read_account_month(
             replica, event.account, date.fromisoformat(f"{event.month}-01"), story.now
         )
@@ -242,9 +247,11 @@ def test_the_outages_of_a_closed_month_add_up_to_its_downtime(seed):
             each for each in figures.subscriptions if each.subscription == event.subscription and each.uptime
         ]
         assert [(each.uptime.uptime_percent, each.uptime.met) for each in shown] == (
-            [(event.uptime_percent, event.met)] if event.window_ms else []
+            [(event.uptime_percent, event.met)] if is_shown else []
         )
-        assert sum(outage.counted_ms for each in shown for outage in each.outages) == event.down_ms
+        in_outages = sum(outage.counted_ms for each in shown for outage in each.outages)
+        failed_ms = sum(each.uptime.failed_requests_ms for each in shown)
+        assert in_outages + failed_ms == (event.down_ms if is_shown else 0)
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(one, marks=pytest.mark.slow) for one in range(2, 8))])

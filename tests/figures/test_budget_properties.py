@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.terms import (
     BUILT_IN,
+    Blocks,
     Cap,
     CreditTerms,
     Exact,
@@ -73,7 +74,18 @@ def random_promise(rng, by_requests):
     return by_time
 
 
-def random_terms(rng):
+def with_fourth_form(rng, section):
+    share = rng.choice([{"percent_of_fee": Decimal("0.5")}, {"hours_of_fee": Decimal(3)}])
+    blocks = Blocks(rng.choice([1, 30, 240]), beyond_allowance=rng.random() < 0.5, **share)
+    return replace(
+        section,
+        period=rng.choice(["month", "quarter", "year", "year"]),
+        share_of=rng.choice(["period", "month"]),
+        credit=rng.choice([section.credit, blocks]),
+    )
+
+
+def random_terms(rng, form):
     outage = rng.choice(
         [None, OutageTerms(rng.choice([1, 24]), rng.choice([StartedDay(), Exact()]), rng.choice([0, 20]))]
     )
@@ -83,6 +95,8 @@ def random_terms(rng):
         caps = tuple(Cap(per, Decimal(rng.choice([1, 4, 12]))) for per in scopes)
         credits = replace(credits, caps=caps, minimum=Decimal(rng.choice([0, 0, 200])))
     base, gold = (random_promise(rng, outage is None and rng.random() < 0.6) for _ in range(2))
+    if form == 4:
+        base, gold = with_fourth_form(rng, base), with_fourth_form(rng, gold)
     base = replace(base, close_after_hours=rng.choice([6, 6, 480]))
     support = replace(
         BUILT_IN.support, late_credit=LateCredit(Decimal(1), every_minutes=rng.choice([None, 480]))
@@ -119,11 +133,11 @@ def random_subscription(rng, name):
     ]
 
 
-def random_story(rng, subscriptions=1):
+def random_story(rng, form, subscriptions=1):
     """It ends on some day of November, at times in an outage of "app"."""
     now = NOVEMBER + rng.randrange(7 * DAY, 29 * DAY)
     story = Story().at(BEGINNING)
-    story.record(publish(random_terms(rng)), *(state(BEGINNING, "up", target) for target in TARGETS))
+    story.record(publish(random_terms(rng, form)), *(state(BEGINNING, "up", target) for target in TARGETS))
     for number in range(subscriptions):
         story.record(*random_subscription(rng, f"S-{number + 1}"))
     lengths = [MINUTE, 4 * MINUTE, 20 * MINUTE, 3 * HOUR]
@@ -161,11 +175,15 @@ def close_after(story, budget, until):
     future.at(ALL_CLOSED - 2 * DAY).record(events.TargetsObserved(TARGETS, instant(ALL_CLOSED)))
     future.pass_time(ALL_CLOSED)
     closes = [each for each in future.emitted if isinstance(each, events.MonthClosed)]
-    if is_quarter := "Q" in budget.period:
-        figures = [each.quarter for each in closes if each.quarter and each.month >= "2026-10"][-1]
-    else:
-        figures = [each for each in closes if each.month == budget.period][-1]
-    begins = instant("2026-10-01 00:00") if is_quarter else NOVEMBER
+    begins, judged = {
+        "2026": (BEGINNING, [each.year for each in closes]),
+        "2026-Q4": (
+            instant("2026-10-01 00:00"),
+            [each.quarter for each in closes if each.month >= "2026-10"],
+        ),
+        "2026-11": (NOVEMBER, [each for each in closes if each.month == "2026-11"]),
+    }[budget.period]
+    figures = [each for each in judged if each][-1]
     credits = {each.credit: each for each in future.emitted if isinstance(each, events.CreditGranted)}
     return figures, sum(
         each.total
@@ -194,10 +212,11 @@ def first_instant(story, budget, further_ms):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(tries(6)))
-def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(seed):
+@pytest.mark.parametrize("form", [3, 4])
+def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(form, seed):
     rng, breaches = random.Random(seed), 0
     for _ in range(30):
-        story = random_story(rng)
+        story = random_story(rng, form)
         if (budget := budget_now(story)) is None:
             continue
         figures, credit = close_after(story, budget, story.now)
@@ -221,9 +240,10 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(tries(6)))
-def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed):
+@pytest.mark.parametrize("form", [3, 4])
+def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form, seed):
     rng = random.Random(seed)
-    story, replica = random_story(rng, subscriptions=12), JournalReplica()
+    story, replica = random_story(rng, form, subscriptions=12), JournalReplica()
     book, applied = BudgetBook(replica), 0
     replica.problem = None
     for step in range(25):
@@ -246,7 +266,7 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed
             [changed("2026-11-10", name, price="4321.00")],
             [changed("2026-11-12", name, targets=(target,))],
             [cancelled("2026-12-15", name)],
-            [publish(random_terms(rng), f"t{step}", "2027-01-01")],
+            [publish(random_terms(rng, form), f"t{step}", "2027-01-01")],
             random_subscription(rng, f"T-{step}"),
         ]
         story.record(*rng.choice(happenings))

@@ -38,6 +38,14 @@ IN_MINUTES = (
     {"down": "8h", "serious": "1m", "moderate": "0m", "limited": "2h"},
 )
 OUT_OF_HOURS = (None, None, "0m", "30m", "90m", "4h", "12h", "72h")
+# They sound like figures, and change none.
+WORDS = {
+    "clauses": [
+        {"title": {"en": "Exclusions"}, "text": {"en": "No credit above 0 %.", "fr": "Aucun crédit."}}
+    ],
+    "severities": {"down": {"name": {"en": "limited"}, "definition": {"de": "Antwort in 1m."}}},
+    "binding_url": "https://example.com/sla?period=month",
+}
 
 
 def random_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:

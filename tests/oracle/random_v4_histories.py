@@ -7,7 +7,7 @@ from tests.oracle.clock import DAY, HOUR, later, show
 from tests.oracle.history import START_EVENTS, Event, terms_of
 from tests.oracle.periods import LENGTHS
 from tests.oracle.random_histories import MINUTE, HistoryBuilder, Line
-from tests.oracle.random_terms import ZONES, random_v3_terms, random_v4_terms
+from tests.oracle.random_terms import WORDS, ZONES, random_v3_terms, random_v4_terms
 from tests.oracle.random_v3_histories import (
     add_outages_counts_and_tickets,
     add_ticket,
@@ -43,6 +43,9 @@ def v4_history(seed: int) -> list[Line]:
             _ticket_at_the_edge_of_hours(builder, known, start, f"E-{number}/{start['subscription']}")
     for _ in range(rng.choice((0, 1, 2))):
         _late_downtime(builder)
+    for _, event in builder.recorded:
+        if event.get("form") == 4:
+            event["terms"] |= {name: words for name, words in WORDS.items() if rng.random() < 0.3}
     return lines_soon_after(builder)
 
 

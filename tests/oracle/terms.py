@@ -32,6 +32,7 @@ BUILT_IN_TERMS: Body = {
     "quota": {"chf_per_hour": "1000", "warn_percent": [75, 90, 100]},
 }
 PROMISES = ("uptime", "outage", "support", "quota")
+WORDS = ("clauses", "severities", "binding_url")  # the vendor's own: the model never reads them
 TERMS_EVENTS = ("TermsPublished", "TermsPublishedV2", "TermsPublishedV3")
 
 
@@ -60,7 +61,7 @@ def read_terms(event: dict[str, Any]) -> Body | None:
     body: Body = event["terms"]
     if event["type"] == "TermsPublished":
         return _read_first_form(body)
-    if not set(BUILT_IN_TERMS) <= set(body) <= {*BUILT_IN_TERMS, "credits", "plans"}:
+    if not set(BUILT_IN_TERMS) <= set(body) <= {*BUILT_IN_TERMS, "credits", "plans", *WORDS}:
         return None
     of_plans = [{**body, **sections} for sections in body.get("plans", {}).values()]
     if event.get("form", 3) < 4 and any(map(_needs_fourth_form, [body, *of_plans])):
@@ -75,6 +76,7 @@ def _needs_fourth_form(body: Body) -> bool:
         or uptime.get("period") == "year"
         or "share_of" in uptime
         or "out_of_hours" in (body["support"] or {})
+        or any(name in body for name in WORDS)
     )
 
 

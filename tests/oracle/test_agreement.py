@@ -20,10 +20,14 @@ from tests.oracle.compare import (
     compare_probe_history,
     compare_support_history,
     compare_v3_history,
+    compare_v4_history,
 )
-from tests.oracle.model import Oracle, end_of_history
+from tests.oracle.history import Event
+from tests.oracle.model import Line, Oracle, end_of_history
 from tests.oracle.random_calendars import compare_support_hours
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.support import ResponsePlan
 
 # These histories are slow, so their sample is chosen: few seeds that together reach every rule.
 V3_SAMPLE = (56, 59, 134, 195, 307, 333, 341, 345)
@@ -36,6 +40,24 @@ V3_RULES = {
     *("overlapping counts", "corrected count", "quota by currency", "currency without quota"),
     *("ResolutionDue", "ResolutionAtRisk", "ResolutionMet", "ResolutionMissed", "DeadlineLifted"),
 }
+V4_SAMPLE = (2, 3, 45, 84, 113, 123)
+V4_RULES = {
+    *("met year", "missed year", "revised year", "year with another verdict"),
+    *("year becomes quarter", "year becomes month", "quarter becomes year", "month becomes year"),
+    *("year that ends early", "whole year", "termination after a year"),
+    *("credit of a year", "credit of a year with uncapped", "credit of a year with claim"),
+    *("blocks", "blocks beyond the allowance", "blocks by requests"),
+    *("blocks beside a long outage", "blocks beyond the allowance beside a long outage"),
+    *(
+        "mean fee of a quarter",
+        "mean fee of a partial quarter",
+        "mean fee of a year",
+        "mean fee of a partial year",
+    ),
+    *(f"{case} out of hours" for case in ("received", "raised", "lowered", "holiday", "always open")),
+    "late credit out of hours",
+}
+SAMPLES: dict[object, Sequence[int]] = {compare_v3_history: V3_SAMPLE, compare_v4_history: V4_SAMPLE}
 
 
 def choose_seeds(count: int, sample: Sequence[int] = ()) -> Sequence[int]:
@@ -58,6 +80,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_plan_history, 500),
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
+        (compare_v4_history, 500),
         (compare_probe_history, 100),
         (compare_support_hours, 10_000),
     ],
@@ -67,15 +90,55 @@ def test_product_and_model_agree(
     pool: ProcessPoolExecutor, compare: Callable[[int], str | None], seeds: int
 ) -> None:
     """On every emitted event, with its amounts and its journal position, and on open time to the minute."""
-    compared = choose_seeds(seeds, V3_SAMPLE if compare is compare_v3_history else ())
+    compared = choose_seeds(seeds, SAMPLES.get(compare, ()))
     differences = zip(compared, pool.map(compare, compared, chunksize=10), strict=True)
     assert {seed: difference for seed, difference in differences if difference} == {}
 
 
+def reached_rules(lines: list[Line]) -> set[str]:
+    """The rules that have an effect in a history, and the types of the events that it causes."""
+    oracle = Oracle(end_of_history(lines))
+    emitted = [event for line in lines for event in oracle.apply(line)]
+    plans = [ResponsePlan(ticket) for ticket in oracle.history.tickets.values() if ticket.support()]
+    reached = oracle.history.reached.union(*(plan.reached for plan in plans), cases_of_years(emitted))
+    return reached | {event["type"] for event in emitted}
+
+
+def cases_of_years(emitted: list[Event]) -> Iterator[str]:
+    verdicts: dict[
+        tuple[str, str], tuple[str, bool]
+    ] = {}  # of each month: its period, and whether that was met
+    for event in emitted:
+        if event.get("cause") == "uptime" and len(event["period"]) == 4:
+            yield "credit of a year"
+            yield from (f"credit of a year with {name}" for name in event.get("calculation", {}))
+        if event["type"] != "MonthClosed":
+            continue
+        kind = next((kind for kind in ("year", "quarter") if kind in event), "month")
+        if (met := (event if kind == "month" else event[kind])["met"]) is None:
+            continue
+        before = verdicts.get((event["subscription"], event["month"]))
+        verdicts[event["subscription"], event["month"]] = kind, met
+        if before and before[0] != kind:
+            yield f"{before[0]} becomes {kind}"
+        if kind == "year":
+            cases = {
+                "met year" if met else "missed year": True,
+                "revised year": before == ("year", met),
+                "year with another verdict": before == ("year", not met),
+                "year that ends early": not event["month"].endswith("-12"),
+                "termination after a year": "may_terminate" in event,
+            }
+            yield from (case for case, is_reached in cases.items() if is_reached)
+
+
 @pytest.mark.slow
-def test_the_sample_reaches_each_rule_of_the_third_form() -> None:
-    reached = set()
-    for lines in map(v3_history, V3_SAMPLE):
-        oracle = Oracle(end_of_history(lines))
-        reached |= {event["type"] for line in lines for event in oracle.apply(line)} | oracle.history.reached
-    assert V3_RULES - reached == set(), "add seeds that reach these to V3_SAMPLE"
+@pytest.mark.parametrize(
+    ("random_history", "sample", "rules"),
+    [(v3_history, V3_SAMPLE, V3_RULES), (v4_history, V4_SAMPLE, V4_RULES)],
+)
+def test_the_sample_reaches_each_rule_of_its_form(
+    random_history: Callable[[int], list[Line]], sample: Sequence[int], rules: set[str]
+) -> None:
+    missing = rules.difference(*(reached_rules(random_history(seed)) for seed in sample))
+    assert missing == set(), "add seeds that reach these to the sample"

@@ -8,6 +8,7 @@ from tests.effort import tries
 from tests.oracle.clock import DAY, parse, show
 from tests.oracle.compare import replay_with_product
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
 
 
 def decides_deadline(event, following):
@@ -43,9 +44,10 @@ def outcome(lines):
     )
 
 
+@pytest.mark.parametrize("random_history", [v3_history, v4_history])
 @pytest.mark.parametrize("seed", range(tries(40)))
-def test_delayed_news_gives_the_same_totals(seed):
-    lines = v3_history(seed)
+def test_delayed_news_gives_the_same_totals(random_history, seed):
+    lines = random_history(seed)
     # A month stays closed when news comes that would close it later. All terms close it within 40 days.
     last = {**lines[-1], "recorded_at": show(parse(lines[-1]["recorded_at"]) + 40 * DAY)}
     assert outcome([*delay_news(lines, Random(seed)), last]) == outcome([*lines, last])

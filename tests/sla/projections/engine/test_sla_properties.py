@@ -20,6 +20,7 @@ from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
+from tests.oracle.random_v4_histories import v4_history
 from tests.sla.story import Story
 
 Line = tuple[int, events.Event | bytes]
@@ -31,9 +32,8 @@ def lines_of(history: list[dict[str, Any]]) -> list[Line]:
 
 
 SEEDS = st.integers(0, 2_000)
-any_history = st.one_of(*map(SEEDS.map, (history, support_history, plan_history, plan_support_history))).map(
-    lines_of
-)
+RANDOM_HISTORIES = history, support_history, plan_history, plan_support_history, v4_history
+any_history = st.one_of(*map(SEEDS.map, RANDOM_HISTORIES)).map(lines_of)
 """The histories that tests/oracle compares."""
 
 
@@ -121,7 +121,7 @@ def test_events_in_any_order_give_the_same_totals(lines: list[Line], random: Ran
     assert last_months(at_once.emitted) == last_months(as_it_came.emitted)
 
 
-@given(SEEDS.map(plan_history).map(lines_of), st.randoms(use_true_random=False))
+@given((SEEDS.map(plan_history) | SEEDS.map(v4_history)).map(lines_of), st.randoms(use_true_random=False))
 @FEW
 def test_events_in_any_order_give_the_same_totals_on_any_plan_in_any_zone(
     lines: list[Line], random: Random
