@@ -189,10 +189,11 @@ def _today(zone_name: str) -> date:
 def check_files(files: tuple[Path, ...], strict: bool) -> None:
     """Check files of terms, without any running service.
 
-    It names the line of each mistake and warning, and exits with 1 if there is a mistake. Only `garant terms
-    publish --dry-run` can compare the terms with those that are published, and with your subscriptions.
+    It names the line of each mistake and warning, lists the sentences that Garant adds to your SLA page, and
+    exits with 1 if there is a mistake. Only `garant terms publish --dry-run` can compare the terms with those
+    that are published, and with your subscriptions.
     """
-    from cli.commands.terms_preview import format_warnings
+    from cli.commands.terms_preview import format_added_sentences, format_warnings
     from shared.terms.drafts.terms_file import read_terms_document
     from shared.terms.drafts.traps import find_date_traps, find_traps
 
@@ -206,6 +207,7 @@ def check_files(files: tuple[Path, ...], strict: bool) -> None:
             continue
         traps = find_traps(draft.terms) + find_date_traps(draft.terms, draft.effective_on, None)
         warnings = [*format_warnings(traps, document)]
+        click.echo(f"{format_added_sentences(draft)}\n")
         click.echo("\n".join([*warnings, f"{file}: valid. Warnings: {len(warnings) or 'none'}."]))
         failed += strict and bool(warnings)
     if failed:

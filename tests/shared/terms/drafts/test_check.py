@@ -60,6 +60,7 @@ def check(tmp_path, monkeypatch):
 def test_valid_terms_pass_and_survive_every_way_of_writing_them(check, tmp_path):
     result = check("", "", "--strict")
     assert (result.exit_code, result.output.splitlines()[-1]) == (0, "terms.yaml: valid. Warnings: none.")
+    assert "Time that we could not measure" in result.output
     draft = read_terms_file(tmp_path / "terms.yaml")
     assert draft.form == 4
     assert read_draft(request_body(draft)) == read_draft(request_body(draft) | {"form": 4}) == draft

@@ -20,6 +20,7 @@ from garant.terms import (
     Termination,
 )
 from garant.time import HOUR
+from services.sla.projections.measures.availability import SubscriptionView
 from tests.sla.other_terms import (
     promise,
     publish,
@@ -215,6 +216,15 @@ def test_a_year_is_judged_with_its_last_month():
     assert (last.year.window_ms, last.year.uptime_percent, last.year.met) == (8_760 * HOUR, "99.897", False)
     assert totals(emitted) == {YEAR: "3600.00"}
     assert granted(emitted)[-1].calculation["claim"] == {"until": "2027-01-30"}
+
+
+def test_the_longest_period_is_that_of_any_plan():
+    def longest(terms):
+        history = subscribed(terms).projection.history
+        return SubscriptionView(history.subscriptions["S-1"], {}, history.terms).uses.longest_period
+
+    assert longest(promise()) == "month"
+    assert longest(promise(BY_QUARTER, plans={"large": Plan(BY_YEAR)})) == "year"
 
 
 def test_a_correction_or_a_cancellation_revises_the_year():
