@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from garant.client.status.account_month import SeverityChange, TerminationRight, TicketChanges, ZeroCredit
 from garant.time import parse_instant
 from shared.figures.late_wording import late_locale
@@ -26,17 +28,20 @@ def word_termination(right: TerminationRight, language: Language) -> str:
     return f"{reason} {rule}"
 
 
-def word_ticket_changes(changes: TicketChanges | None, language: Language, zone: str) -> list[str]:
-    """A line for each first deadline, then one for each change of severity."""
+def word_ticket_changes(
+    changes: TicketChanges | None, language: Language, zone: str, own_names: Mapping[str, str] | None = None
+) -> list[str]:
+    """A line for each first deadline, then one for each change of severity. `own_names` are the vendor's
+    names for the severities."""
     if changes is None:
         return []
     locale, firsts = late_locale(language), sorted(changes.first_deadlines.items(), reverse=True)
     lines = [locale.text(f"first_{kind}_due", time=locale.instant(at, zone)) for kind, at in firsts]
-    return lines + [_word_severity_change(one, locale, zone) for one in changes.severities]
+    return lines + [_word_severity_change(one, locale, zone, own_names or {}) for one in changes.severities]
 
 
-def _word_severity_change(change: SeverityChange, locale: Locale, zone: str) -> str:
-    old, new = (locale.text(f"severity_{one}") for one in (change.before, change.severity))
+def _word_severity_change(change: SeverityChange, locale: Locale, zone: str, names: Mapping[str, str]) -> str:
+    old, new = (names.get(one) or locale.text(f"severity_{one}") for one in (change.before, change.severity))
     parts = [locale.text("severity_changed", time=locale.instant(change.at, zone), old=old, new=new)]
     for kind, at in change.deadlines.items():
         time = "" if at is None else locale.instant(at, zone)

@@ -68,6 +68,7 @@ def write_sections(statement: Statement, locale: Locale) -> list[Section]:
 class _Writer:
     def __init__(self, statement: Statement, locale: Locale) -> None:
         self._statement, self._locale, self._text = statement, locale, locale.text
+        self._severities = statement.severity_names.get(locale.language, {})
         self._zero_credits = {
             f"{one.subscription}/{each.cause}/{each.name}": each.reason
             for one in statement.subscriptions
@@ -298,7 +299,9 @@ class _Writer:
         rows = [
             [Cell(one.ticket), Cell(line)]
             for one in self._statement.responses
-            for line in word_ticket_changes(one.changes, self._locale.language, self._statement.zone)
+            for line in word_ticket_changes(
+                one.changes, self._locale.language, self._statement.zone, self._severities
+            )
         ]
         if rows:
             yield Part(self._text("ticket_changes"), self._columns(ticket=30, change=140), rows)
@@ -315,9 +318,10 @@ class _Writer:
         if ticket.changes and (first := ticket.changes.first_deadlines.get(kind)):
             due = "; ".join(filter(None, (due, self._text("first_due_at", time=self._instant(first)))))
         taken = None if done_at is None else done_at - ticket.received_at
+        severity = self._severities.get(ticket.severity) or self._text(f"severity_{ticket.severity}")
         return [
             self._ticket(ticket.ticket),
-            Cell(self._instant(ticket.received_at), self._text(f"severity_{ticket.severity}")),
+            Cell(self._instant(ticket.received_at), severity),
             Cell(self._instant(done_at), due),
             Cell(
                 self._text(f"response_{one.outcome.replace('-', '_')}"),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from datetime import date
+from datetime import date, timedelta
 
 from msgspec import json
 from pydantic import Field, ValidationError
@@ -31,7 +31,7 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.sources import Sources
 from services.billing.statements.vendor_country import find_usable_seller, read_country_and_tax
 from services.billing.tables import BRANDS, quarantine
-from shared.calendar import local_date, month_of
+from shared.calendar import local_date, month_of, next_month
 from shared.database import Clock, read_transaction
 from shared.locales.locale import LANGUAGES, Language
 from shared.profile.subscription_names import name_subscriptions
@@ -49,6 +49,8 @@ class Statement(statements.Statement):
     signed_list: str | None = Field(default=None, exclude=True)
     target_names: dict[str, str] = Field(default={}, exclude=True)
     subscription_names: dict[str, str] = Field(default={}, exclude=True)
+    severity_names: dict[str, dict[str, str]] = Field(default={}, exclude=True)
+    """The vendor's own, by language and severity, as the terms had them at the month's end."""
     ending: set[str] = Field(default=set(), exclude=True)
     """The subscriptions that have an end, and so may get no further invoice."""
     country: str = Field(default="CH", exclude=True)
@@ -116,6 +118,8 @@ def _add_ledger(
     spoken = [one.started.language[:2] for one in known.in_service(month)]
     language: Language = next((one for tag in spoken for one in LANGUAGES if one == tag), "en")
     is_open = any(one.closes_at is not None for one in figures.subscriptions)
+    severities = known.versions.on(min(next_month(month) - timedelta(days=1), today)).terms.severities
+    default = brand.language if brand else ""
     return Statement(
         account=account,
         month=figures.month,
@@ -132,6 +136,7 @@ def _add_ledger(
         seller=seller,
         customer=customer,
         brand=brand,
+        severity_names={one: severities.pick("name", one, default) for one in LANGUAGES},
         signed_list=figures.signed_list,
         target_names=figures.target_names,
         subscription_names=name_subscriptions(plans, brand.product or brand.company),

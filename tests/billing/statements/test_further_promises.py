@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from garant.events import TicketClosed
-from garant.terms import Termination
+from garant.terms import BUILT_IN, Severities, SeverityWords, Termination, Texts
 from tests.billing.credits.test_late_and_capped_credits import capped_terms, late
 from tests.billing.statement_services import statement_services
 from tests.billing.statements.test_statements import read
@@ -48,6 +48,7 @@ def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
 
 
 def test_it_has_a_tickets_first_deadline_and_its_changes_of_severity(billing, tmp_path_factory):
+    store_terms(billing.engine, replace(BUILT_IN, severities=Severities(SeverityWords(Texts("P1 {x}")))), "t")
     with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
         services.subscribe(started())
         services.story.at("2026-11-02 10:00").record(opened("2026-11-02 10:00"))
@@ -59,5 +60,6 @@ def test_it_has_a_tickets_first_deadline_and_its_changes_of_severity(billing, tm
         services.pass_time("2026-12-01 07:00")
         text = read(services.http)
     assert "first due 2 Nov 2026, 11:00" in text
-    assert "2 Nov 2026, 11:00: severity changed from “down” to “moderate”. Response due 3 Nov 2026" in text
-    assert "2 Nov 2026, 11:04: severity changed from “moderate” to “down”." in text
+    assert "2 Nov 2026, 11:00: severity changed from P1 {x} to “moderate”. Response due 3 Nov 2026" in text
+    assert "2 Nov 2026, 11:04: severity changed from “moderate” to P1 {x}." in text
+    assert "“down”" not in text
