@@ -143,6 +143,18 @@ def test_what_changes_nothing_or_was_rejected_is_not_late():
     assert late(story) == []
 
 
+def test_a_rejected_event_lends_a_late_fact_neither_its_time_nor_its_reason():
+    count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 09:00"), 10, 5)
+    story = begun(BY_REQUESTS).at("2026-11-10 12:00")
+    story.record(count)
+    story.at("2026-11-10 15:00").record(replace(count, since=count.until, until=count.since))
+    assert [one.recorded_at for one in late(finish(story))] == [instant("2026-11-10 12:00")]
+
+    story, correction = finish(begun(), OUTAGE).at(LATER), corrected(*OUTAGE, "up")
+    story.record(correction, replace(corrected(*reversed(OUTAGE), "up"), reason="turned around"))
+    assert [one.reasons for one in late(story)] == [(correction.reason,)]
+
+
 def test_a_change_from_today_is_not_to_blame_for_the_days_after():
     story = begun()
     story.at("2026-11-09 14:00").record(changed("2026-11-09", targets=()))

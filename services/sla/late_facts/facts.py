@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from garant import events
 from garant.events.codec import decode_entry_with_event, encode_state, state_decoder
 from garant.events.origin import ORIGIN
+from services.sla.projections.measures.failed_requests import check_count
 from services.sla.projections.measures.timeline import NEVER
 from shared.kafka.cloudevents import AUTHOR
 from shared.topics import PROBE_RESULTS
@@ -145,7 +146,8 @@ class Facts(Struct):
 
     def of_target(self, target: str) -> list[Fact]:
         """Its states, counts, corrections and maintenance in order; then an observation past the probes'."""
-        facts, watch = self._read(f"target/{target}"), ProbeWatch()
+        facts = [one for one in self._read(f"target/{target}") if not _is_rejected(one.event)]
+        watch = ProbeWatch()
         for fact in facts:
             if not fact.stated:
                 fact.stated = watch.is_stated(fact.event) and fact.stated is None
@@ -163,6 +165,13 @@ class Facts(Struct):
 
     def _read(self, key: str) -> list[Fact]:
         return [_fact.decode(data) for data in self._filed.get(key, ())]
+
+
+def _is_rejected(event: events.Event) -> bool:
+    """Whether the projection rejects a target's event, which must then be no part of a late fact."""
+    if isinstance(event, events.DowntimeCorrected | events.MaintenanceAnnounced):
+        return event.ends_at < event.starts_at
+    return isinstance(event, events.RequestsCounted) and check_count(event) is not None
 
 
 def observed_through(fact: Fact | None) -> int:

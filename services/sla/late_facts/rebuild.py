@@ -19,7 +19,7 @@ from garant.money import Amount
 from garant.time import Instant
 from services.sla.late_facts.facts import Fact
 from services.sla.projections.measures import timeline
-from services.sla.projections.measures.failed_requests import add_count, check_count
+from services.sla.projections.measures.failed_requests import add_count
 from services.sla.projections.measures.subscriptions import (
     SubscriptionHistory,
     change_subscription,
@@ -47,11 +47,11 @@ def rebuild_timeline(
                 timeline.record_state(target, event.at, event.state)
             case events.TargetsObserved() if not counts:
                 target.through = probed_through
-            case events.DowntimeCorrected() if counts and event.starts_at <= event.ends_at:
+            case events.DowntimeCorrected() if counts:
                 timeline.add_correction(target, event)
-            case events.RequestsCounted() if counts and not check_count(event):
+            case events.RequestsCounted() if counts:
                 add_count(target, event)
-            case events.MaintenanceAnnounced() if event.starts_at <= event.ends_at:
+            case events.MaintenanceAnnounced():
                 if counts:
                     timeline.announce_maintenance(target, event)
                 elif event.starts_at >= recorded_at:
