@@ -38,6 +38,7 @@ from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
+from tests.oracle.random_v4_histories import v4_history
 from tests.sla.story import (
     Story,
     announced,
@@ -548,7 +549,8 @@ def test_replay_says_when_it_was_recorded_and_what_it_did():
 def test_late_facts_lead_to_what_the_projection_has_published():
     compared = 0
     for random_history, seed in product(
-        [history, plan_history, support_history, plan_support_history, v3_history], range(tries(12))
+        [history, plan_history, support_history, plan_support_history, v3_history, v4_history],
+        range(tries(12)),
     ):
         projection, facts, results = SlaProjection(History()), Facts(), Results()
         lines = [json.dumps(line).encode() for line in random_history(seed)]
