@@ -202,6 +202,11 @@ def _unquote(node: yaml.ScalarNode) -> bool:
 def find_line(root: yaml.Node, at: Sequence[str | int]) -> tuple[int, list[str | int]]:
     """Finds the line of `at`, a path of keys and indexes. Returns it with the part of the path that the file
     has; steps that it does not have are passed over."""
+    return find_node(root, at)[1:]
+
+
+def find_node(root: yaml.Node, at: Sequence[str | int]) -> tuple[yaml.Node, int, list[str | int]]:
+    """The node at the path `at`, followed by what `find_line` returns."""
     node, path, line = root, list[str | int](), 1
     for step in at:
         if isinstance(step, int) and isinstance(node, yaml.SequenceNode) and step < len(node.value):
@@ -213,7 +218,7 @@ def find_line(root: yaml.Node, at: Sequence[str | int]) -> tuple[int, list[str |
             if entry is not None:
                 line, node = entry[0].start_mark.line + 1, entry[1]
                 path.append(step)
-    return line, path
+    return node, line, path
 
 
 def format_path(path: Sequence[str | int]) -> str:

@@ -8,6 +8,7 @@ the other system has each credit once.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import timedelta
 from functools import partial
 from typing import Any, Literal
 
@@ -58,7 +59,7 @@ from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.locales.locale import LANGUAGES, Locale
-from shared.terms.credit_periods import credit_day
+from shared.terms.credit_periods import credit_day, read_period
 
 log = structlog.get_logger()
 
@@ -395,6 +396,13 @@ def _credit_line(
     )
     text, granted_text = (f"{name} ({detail})" if detail else name for name, detail in described)
     service_date = credit_day(period, zone) or local_date(now, zone)
+    if subscription is not None and (found := read_period(period)) and found.length == "year":
+        # Rates of VAT change within a year. Its middle day in service has the rate of most of those days.
+        first, end = (
+            max(found.first, subscription.started.starts_on),
+            min(found.end, subscription.ends_on or found.end),
+        )
+        service_date = first + max(end - first, timedelta()) // 2
     line = CreditLine(
         reference=transfer.reference,
         account=transfer.account,

@@ -42,9 +42,8 @@ ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
 
-    `month` is like "2026-11"; of a longer period, its last.
-    `is_due_to_gaps`: it would be smaller if the unmeasured
-    time of its period had been up. `held`: billing would hold it, for that reason or because of a daily
+    `month` is like "2026-11"; of a longer period, its last. `is_due_to_gaps`: it would be smaller if the
+    unmeasured time of its period had been up. `held`: billing would hold it, for that reason or for a daily
     limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
     ask for it, by the local date `claim_until` if there is one; `is_expired`: nobody has, and that date is
     over. `forfeits`: what is left of it at the subscription's end is written off. `payable`: how much becomes

@@ -2,8 +2,8 @@
 
 The SLA service says nothing about such a ticket, so support applies the same rule to what it knows of terms
 and plans. Where a change of either has reached only one of them yet, a deadline from the SLA service counts,
-and so does its lasting silence. The same goes where only one deployment has a response time: support does
-not know deployments.
+and so does its lasting silence. The same goes where only one deployment has a response time, or only
+tickets from outside support hours: support knows neither deployments nor the clock of those hours.
 """
 
 from __future__ import annotations
@@ -82,7 +82,8 @@ def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
         is_active = row.starts_on <= day and (row.ends_on is None or day < row.ends_on)
         first_severity = json.loads(row.opened or "{}").get("severity", row.severity)
         terms = versions.on(day).terms.for_plan(plan)
-        if (is_active and not any(_allowances(terms, first_severity, row.severity))) or (
+        may_be_due = any(_allowances(terms, first_severity, row.severity, with_out_of_hours=True))
+        if (is_active and not may_be_due) or (
             now - row.recorded_at >= _SILENCE_MS
             and any(
                 None in _allowances(one, first_severity) for one in _possible_terms(row, day, plan, versions)
@@ -92,12 +93,13 @@ def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
     return found
 
 
-def _allowances(terms: Terms, *severities: str) -> list[str | None]:
+def _allowances(terms: Terms, *severities: str, with_out_of_hours: bool = False) -> list[str | None]:
     """The times for a first response to these severities, in both deployments; None: no deadline."""
     if terms.support is None:
         return [None]
-    rows = terms.support.first_response
-    return [getattr(row, severity) for row in (rows.cloud, rows.on_premises) for severity in severities]
+    tables = terms.support.first_response, terms.support.out_of_hours if with_out_of_hours else None
+    rows = (row for table in tables if table for row in (table.cloud, table.on_premises))
+    return [getattr(row, severity) for row in rows for severity in severities]
 
 
 def _possible_terms(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> list[Terms]:

@@ -29,7 +29,7 @@ from shared.user_input.holiday_lines import Holiday, find_order, read_holiday
 from shared.user_input.numbers import find_currency, read_currency
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import fold_text, plain_text, read_choice
-from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
+from shared.user_input.yaml_document import TAG, Document, as_written, find_line, find_node, parse_document
 from shared.user_input.yaml_text import normalize_text, read_file
 
 _VALUES_MOST = 150_000
@@ -239,14 +239,19 @@ class _Reader:
         )
 
     def _read_words(self, written: Any, at: KeyPath) -> Any:
-        """Without quotes, YAML ends a text at a #, and joins its lines."""
+        """Without quotes, YAML ends a text at a #, joins its lines, and drops a first word with an &."""
         advice = "put the text in quotes, or write | and the text on the lines below"
         if not written or not isinstance(written, str):
             return self._refuse(at, f"has no text; remove this language, {advice}")
-        line = self._lines[find_line(self._document.root, at)[0] - 1]
-        is_unquoted = re.search(rf"""(^[\s-]*|[{{,]\s*){at[-1]}:(?!\s*["'|>&*])""", line)
-        if is_unquoted and (written not in line or re.search(rf"{re.escape(written)}\s+#", line)):
-            return self._refuse(at, f"would lose its line breaks, or what follows the #; {advice}")
+        node = find_node(self._document.root, at)[0]
+        if not isinstance(node, yaml.ScalarNode) or node.style:
+            return written
+        line = self._lines[node.end_mark.line]
+        is_whole = node.end_mark.index - node.start_mark.index == len(written)
+        if not is_whole or re.search(rf"{re.escape(written)}\s+#", line):
+            return self._refuse(
+                at, f"would lose its line breaks, its first word, or what follows the #; {advice}"
+            )
         return written
 
     def _read_plans(self, written: Any, at: KeyPath) -> Any:

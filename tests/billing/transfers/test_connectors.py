@@ -289,6 +289,13 @@ async def test_a_webhook_gets_signed_calls_until_it_accepts_them(
     assert (call["data"]["amount"], call["data"]["service_date"]) == ("3.29", "2025-11-01")
 
 
+async def test_a_yearly_credit_is_dated_in_the_middle_of_its_days_in_service(billing, webhook):
+    billing.start(starts_on="2025-07-01")
+    billing.book(credit("3.29", period="2025"))
+    assert await webhook.transfer(ACCEPTED) is None
+    assert json.loads(webhook.received[0].body)["data"]["service_date"] == "2025-10-01"
+
+
 async def test_a_webhook_is_not_called_before_its_retry_after(
     billing: Billing, webhook: WebhookInvoices, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -68,3 +68,9 @@ def test_the_address_with_a_plus_sets_the_severity_unless_the_subject_does() -> 
     assert parse_severity("x", ("other+down@garant.example", "support+down@demo.example"), OURS) is None
     assert parse_severity("x", ("support+else@garant.example", OURS), OURS) is None
     assert parse_severity("[limited] x", ("support+down@garant.example",), OURS) == "limited"
+
+
+def test_a_word_that_names_two_severities_stands_for_the_more_urgent():
+    names = [{"down": "Grave", "limited": "Down", "moderate": "P3"}]
+    found = [parse_severity(f"[{word}] app", (), OURS, names) for word in ("grave", "down", "p3")]
+    assert found == ["down", "down", "moderate"]

@@ -16,7 +16,7 @@ from cli.publish import publish_events
 from garant import events
 from garant.client.support.contacts import Contact, Recipient
 from garant.events.terms import terms_event
-from garant.terms import BUILT_IN, Plan
+from garant.terms import BUILT_IN, Allowances, ElapsedAllowances, FirstResponseTerms, OutOfHours, Plan
 from garant.time import DAY, HOUR, MINUTE
 from services.support.app import serve
 from services.support.contacts.contacts import put_contact
@@ -146,6 +146,19 @@ def test_a_ticket_that_a_change_has_overtaken_is_acknowledged_once_no_deadline_c
     mark_without_support(support.engine, support.settings, ticket, support.clock)
     assert [one.purpose for one in inbox.rows(outgoing_emails)] == ["acknowledgement"]
     assert worklist(support).without_deadline == 1
+
+
+def test_a_ticket_that_may_have_a_time_outside_support_hours_waits_for_the_sla_service(support):
+    never, at_night = Allowances(None, None, None, None), ElapsedAllowances("2h", None, None, None)
+    times = {
+        "first_response": FirstResponseTerms(never, never),
+        "out_of_hours": OutOfHours(at_night, at_night),
+    }
+    store_terms(support.engine, replace(BUILT_IN, support=replace(BUILT_IN.support, **times)))
+    support.consume(on_plan(None))
+    open_for(support, "T-1")
+    assert find_tickets_without_support(support.engine, support.clock()) == []
+    assert find_tickets_without_support(support.engine, support.clock() + 5 * MINUTE) == ["T-1"]
 
 
 def test_a_deadline_from_the_sla_service_counts_whatever_support_knows_of_plans(support):

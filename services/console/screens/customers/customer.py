@@ -84,7 +84,6 @@ class SubscriptionDetails(Struct, frozen=True):
     """Each with its state, if that is down."""
     quarters: list[tuple[str, PeriodResponse]] = []
     """The quarters and years that were judged as a whole, each with its name."""
-    """Those that are judged as a whole, each with its name."""
 
 
 class Entry(Struct, frozen=True):

@@ -62,18 +62,25 @@ def response_key(ticket: str, due_at: int) -> CreditKey:
 
 def granted_like(subscription: SubscriptionHistory, key: CreditKey) -> dict[Any, GrantedCredit]:
     """The dictionary that has the credit once it is granted. The rare ones are created when needed."""
-    length = period_length(key.name) if key.cause == "uptime" else "month"
-    attribute = f"{key.cause if length == 'month' else length}_credits"
-    if getattr(subscription, attribute) is None:
-        setattr(subscription, attribute, {})
-    granted: dict[Any, GrantedCredit] = getattr(subscription, attribute)
-    return granted
+    match period_length(key.name) if key.cause == "uptime" else key.cause:
+        case "response":
+            subscription.response_credits = subscription.response_credits or {}
+            return subscription.response_credits
+        case "quarter":
+            subscription.quarter_credits = subscription.quarter_credits or {}
+            return subscription.quarter_credits
+        case "year":
+            subscription.year_credits = subscription.year_credits or {}
+            return subscription.year_credits
+    return subscription.uptime_credits if key.cause == "uptime" else subscription.outage_credits
 
 
 def longer_credits(subscription: SubscriptionHistory) -> Iterator[tuple[CalendarPeriod, GrantedCredit]]:
     """The credits that the subscription was ever granted for a quarter or a year."""
-    for length in LONGER_PERIODS:
-        for first, granted in (getattr(subscription, f"{length}_credits") or {}).items():
+    for length, credits in zip(
+        LONGER_PERIODS, (subscription.year_credits, subscription.quarter_credits), strict=True
+    ):
+        for first, granted in (credits or {}).items():
             yield CalendarPeriod(first, length), granted
 
 

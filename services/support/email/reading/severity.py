@@ -37,8 +37,12 @@ def parse_severity(
 ) -> Severity | None:
     """The severity that an email names, None if it names none: the first of the words in brackets in front
     of the subject that is one, else the part behind the + of our own address. `own_names` are the vendor's
-    names by severity, in each language; the keywords, which emails tell customers, keep their meaning."""
-    words = {_plain(its[one]): one for one in SEVERITIES[::-1] for its in own_names if one in its} | _WORDS
+    names by severity, in each language. A word that names two severities stands for the more urgent one."""
+    named = [
+        *_WORDS.items(),
+        *((_plain(its[one]), one) for one in SEVERITIES for its in own_names if one in its),
+    ]
+    words = dict(sorted(named, key=lambda pair: -SEVERITIES.index(pair[1])))
     text, at = strip_subject(subject), 0
     while found := _BRACKETED.match(text, at):
         if (severity := words.get(_plain(found[1]))) is not None:

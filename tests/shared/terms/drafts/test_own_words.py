@@ -107,6 +107,10 @@ def test_a_text_without_quotes_is_not_taken_for_another_value(read, text):
             "severities:\n    down:\n      definition:\n        en: Either\n          - a",
             "lose its line breaks",
         ),
+        *(
+            (f"severities:\n    down:\n      name:\n        {line}", "put the text in quotes")
+            for line in ('"en": See #5', "en : See #5", "en: &Co is excluded")
+        ),
         ('severities: {down: {name: {en: "a\\nb"}}}', "name: must be one line"),
         (f"severities: {{down: {{name: {{de: {'x' * 61}}}}}}}", "at most 60 characters in de"),
         ("severities: {down: P1}", "must be a mapping with name, definition"),
