@@ -6,6 +6,7 @@ field that is no result has to be named here.
 """
 
 import json
+from collections import Counter
 from datetime import date, timedelta
 from random import Random
 from typing import get_args
@@ -124,9 +125,10 @@ def check_late_event(before, late, timely, after):
     changed = [
         key for key in {*results, *others} if results.get(key) not in (others.get(key), without.get(key))
     ]
-    marks = (
-        {*find_late_facts(facts, true)} - {*find_late_facts(other_facts, other_history)} if changed else ()
-    )
+    if not changed:
+        return set()
+    # Facts are counted, because a change from a year to quarters can look just like the change back.
+    marks = Counter(find_late_facts(facts, true)) - Counter(find_late_facts(other_facts, other_history))
     for kind, name, field in changed:
         assert any(shows(one, kind, name, field) for one in marks), (late.event, kind, name, field)
     return {field for _, _, field in changed}
