@@ -53,7 +53,7 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
         _lines(console, describe_late_facts(found.late_facts, found.zone))
     _heading(console, f"Terms used (version {credit.terms})")
     _grid(console, found.terms_used.items())
-    _fee(console, "The fee", found.fee, credit.currency, credit.calculation.get("mean_of_months", 1))
+    _fee(console, "The fee", found.fee, credit.currency, credit.calculation.get("mean_of_months"))
     _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
     _revisions(console, found)
@@ -260,7 +260,9 @@ def _span(starts_at: int, ends_at: int, zone: str) -> str:
     return f"{format_local_time(starts_at, zone)} to {format_local_time(ends_at, zone)}"
 
 
-def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str, months: int = 1) -> None:
+def _fee(
+    console: Console, heading: str, fee: Sequence[FeeLine], currency: str, months: str | None = None
+) -> None:
     if not fee:
         return
     _heading(console, heading)
@@ -273,10 +275,9 @@ def _fee(console: Console, heading: str, fee: Sequence[FeeLine], currency: str, 
     total = sum((Fraction(one.exact) for one in fee), Fraction(0))
     if len(fee) > 1:
         table.add_row("total", "", format_fraction(total))
-    if months > 1:
-        table.add_row(
-            "mean monthly fee", f"total / {months} months in service", format_fraction(total / months)
-        )
+    if months:
+        how = f"total / {format_fraction(Fraction(months))} months in service"
+        table.add_row("mean monthly fee", how, format_fraction(total / Fraction(months)))
     _show(console, table)
 
 

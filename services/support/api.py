@@ -109,7 +109,7 @@ def build_api(
         staff_routes(engine),
         staff_access_routes(engine, settings, clock),
         setup_routes(engine, settings, clock),
-        profile_routes(engine),
+        profile_routes(engine, clock),
         rejection_routes(engine, clock),
         help_desk_routes(engine, settings, clock),
         reply_template_routes(engine),

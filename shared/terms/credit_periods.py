@@ -4,9 +4,7 @@ at which an outage began or a first response was due."""
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from datetime import date
-from typing import Any
 
 from garant.choices import PeriodLength
 from garant.time import parse_instant
@@ -43,11 +41,6 @@ def period_dates(period: str) -> tuple[date, date] | None:
 def period_length(period: str) -> PeriodLength:
     """The length of a credit's period. The credit for an outage or a deadline counts in its month."""
     return found.length if (found := read_period(period)) else "month"
-
-
-def fee_length(period: str, calculation: Mapping[str, Any]) -> PeriodLength:
-    """Whose fee a credit's percentage is of: the period's, or under `share_of: month` the mean month's."""
-    return "month" if "mean_of_months" in calculation else period_length(period)
 
 
 def credit_day(period: str, zone: str) -> date | None:

@@ -81,7 +81,11 @@ def test_a_year_is_explained_with_its_mean_monthly_fee():
     terms = promise(replace(BY_QUARTER, period="year", share_of="month"))
     found, text = explain(run_year(terms, OUTAGE, starts_on="2026-06-01"), "S-1/uptime/2026")
     assert (found.figures.met, found.credit.total) == (False, 30_000)
-    for words in ("The year 2026", "10 % of the year's mean monthly fee", "total / 7 months in service 3000"):
+    for words in (
+        "The year 2026",
+        "10 % of the year's mean monthly fee",
+        "total / 7.0000 months in service 3000",
+    ):
         assert words in text
 
 

@@ -34,7 +34,7 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             expect(page.get_by_text("Claim by 15 Jan 2026")).to_be_visible()
             page.get_by_text("Record a claim before").click()
             page.get_by_label("Subscription", exact=True).fill("S-1")
-            page.get_by_label("Month or quarter").fill("2025-q4")
+            page.get_by_label("Period (2027-06").fill("2025-q4")
             page.get_by_label("The customer asked on").fill("2025-12-20")
             page.get_by_role("button", name="Record claim").click()
             expect(page.get_by_text("Claim recorded.")).to_be_visible()

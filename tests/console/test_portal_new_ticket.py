@@ -15,6 +15,7 @@ from services.support.tables import activity, messages, outgoing_emails, subscri
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
+from tests.console import console
 from tests.console.console import form_token
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import portal_services
@@ -115,7 +116,7 @@ def test_the_form_is_offered_where_garant_is_the_help_desk():
     assert not can_open_tickets(SupportSettings(**cases[0]), upgraded, "A-1")
 
 
-def test_customers_see_and_write_the_names_of_the_terms_in_force(services, portal):
+def test_customers_see_and_write_the_names_of_the_terms_in_force(services, portal, tmp_path):
     inbox = services.inbox
     store_terms(inbox.engine, with_words(), "words", date(2026, 12, 2))
     store_terms(
@@ -132,4 +133,9 @@ def test_customers_see_and_write_the_names_of_the_terms_in_force(services, porta
     assert all(name in portal.get(address).text for address in ("/tickets", f"/tickets/{ticket}"))
     with write_transaction(inbox.engine) as connection:
         acknowledge_ticket(connection, inbox.settings, row, row.received_at + HOUR, services.clock)
-    assert "P1 <i>{0}" in parse_email(inbox.rows(outgoing_emails)[-1].data).text
+    staff = console.new_console(tmp_path, services.clock)
+    console.sign_in(staff)
+    assert all(name in staff.get(address).text for address in ("/tickets", f"/tickets/{ticket}"))
+    assert "Nobody can work." in staff.get("/tickets/new").text
+    assert f"<code>[{name}]</code>" in portal.get("/tickets").text
+    assert "[P1 <i>{0}]" in parse_email(inbox.rows(outgoing_emails)[-1].data).text

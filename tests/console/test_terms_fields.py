@@ -239,3 +239,10 @@ def test_a_claim_in_hours_is_not_silently_read_as_days():
     form = Form(fields, read_locale("en", "terms"))
     read_terms(form, BUILT_IN.zone)
     assert "claims that run from the outage" in form.errors["claim_days"]
+
+
+def test_a_blank_time_outside_support_hours_is_the_usual_one():
+    typed = {"has-out_of_hours": "on", "out-of-hours-cloud-down": "2", "out-of-hours-cloud-down-unit": "h"}
+    form = Form(write_fields(msgspec.to_builtins(BUILT_IN)) | typed, read_locale("en", "terms"))
+    table = read_terms(form, BUILT_IN.zone)["support"]["out_of_hours"]
+    assert (form.errors, table["cloud"]["down"], {*table["on-premises"].values()}) == ({}, "2h", {None})

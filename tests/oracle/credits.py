@@ -201,6 +201,8 @@ class SubscriptionView:
             met = self._figures(period, terms)["met"] if self.is_judged_with(period, first) else None
             if met is False or (met and terms.body["uptime"]["credit"].get("even_if_met")):
                 total, last_day = rounded(self._uptime_credit(period, terms)), period.days()[-1]
+                if terms.body["uptime"].get("period") == "year":
+                    last_day = date(last_day.year, 12, 31)
                 credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
                     total, terms, last_day, self._last_instant(period)
                 )

@@ -123,9 +123,10 @@ Imports
     restarts the four minutes only if no batch that began before its own lacks anything.
 Years, blocks and times out of hours
 47. What 36 says of a quarter holds for a year, which goes first. A month whose own terms name a period that
-    does not begin under such terms is judged by itself, and its mean monthly fee is its own fee.
+    does not begin under such terms is judged by itself, and its mean monthly fee is its own fee. Under yearly
+    terms, the days for its claim count from the year's last date.
 48. What the target allows is exact, not rounded to milliseconds, and grows with `whole_period`.
-49. A month counts for the mean monthly fee if it has a day in service, with targets or without.
+49. A month counts for the mean monthly fee by its share of days in service, with targets or without.
 50. An allowance out of hours also applies where the ordinary one is null. Support that has no hours at all is
     always out of hours.
 """

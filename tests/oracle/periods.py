@@ -1,7 +1,9 @@
 """The months, quarters and years for which uptime is promised: their terms and dates, and when they close."""
 
+from calendar import monthrange
 from dataclasses import dataclass
 from datetime import date
+from fractions import Fraction
 
 from tests.oracle.clock import HOUR, dates, later, month_first, next_month
 from tests.oracle.history import History, active, in_force, starts_on, terms_of
@@ -50,9 +52,10 @@ def days_in_service(history: History, subscription: str, period: Period) -> list
     return [day for day in period.days() if active(history, subscription, day)]
 
 
-def months_in_service(history: History, subscription: str, period: Period) -> int:
-    """How many of the period's calendar months have a day in service."""
-    return len({month_first(day) for day in days_in_service(history, subscription, period)})
+def months_in_service(history: History, subscription: str, period: Period) -> Fraction:
+    """For how many calendar months of the period the subscription runs, and at least one."""
+    days = days_in_service(history, subscription, period)
+    return max(sum(Fraction(1, monthrange(day.year, day.month)[1]) for day in days), Fraction(1))
 
 
 def days_with_targets(history: History, subscription: str, period: Period) -> list[date]:

@@ -9,7 +9,7 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
 from garant.client.support.inbox import Attachment
-from garant.client.support.profile import Brand
+from garant.client.support.profile import Brand, SeverityTexts
 
 
 class Vendor(Answer):
@@ -20,7 +20,7 @@ class Vendor(Answer):
     zone: str
     brand: Brand | None = None
     links_paused: bool = Field(default=False, description="Whether sign-in waits for staff after a restore")
-    severities: dict[str, dict[str, dict[str, str]]] = Field(
+    severities: SeverityTexts = Field(
         default={}, description="Each `name` and `definition` in the terms in force, by language and severity"
     )
 

@@ -61,6 +61,9 @@ class Brand:
         return self.language or (configured if configured in offered else offered[0])
 
 
+SeverityTexts = dict[str, dict[str, dict[str, str]]]
+"""The vendor's words for the severities: by "name" or "definition", by language, and by severity."""
+GET_SEVERITIES = Endpoint("GET", "/profile/severities", SeverityTexts)
 GET_BRAND = Endpoint("GET", "/profile/brand", Brand)
 GET_PROFILE = Endpoint("GET", "/profile", Profile)
 UPDATE_PROFILE = Endpoint("PATCH", "/profile", Profile)

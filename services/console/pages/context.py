@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
 from functools import cache, cached_property
-from typing import Any, TypeVar
+from typing import Any, TypeVar, get_args
 from urllib.parse import quote, unquote
 
 import structlog
@@ -16,7 +16,9 @@ from fastapi import Request
 from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.datastructures import FormData
 
+from garant.choices import Severity
 from garant.client import RequestRefused, ServiceAway
+from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
 from garant.time import MINUTE, parse_instant
 from services.console.access.sessions import cookie_arguments
@@ -115,6 +117,22 @@ class PageContext(ABC):
         """The results of several calls of one kind, which `start` runs at the same time."""
         running = {name: self.start(call) for name, call in calls.items()}
         return {name: wait() for name, wait in running.items()}
+
+    @cached_property
+    def severity_texts(self) -> SeverityTexts:
+        """The vendor's words for the severities, in the terms in force."""
+        return {}
+
+    def severity_words(self, part: str = "name") -> dict[str, str]:
+        """Each "name" or "definition" that the vendor gave, by severity."""
+        return self.severity_texts.get(part, {}).get(self.locale.language, {})
+
+    def name_severity(self, severity: str) -> str:
+        """What the vendor calls a severity, or else Garant."""
+        return self.severity_words().get(severity) or self.locale.text(f"severity_{severity}")
+
+    def severity_choices(self) -> list[tuple[str, str]]:
+        return [(one, self.name_severity(one)) for one in get_args(Severity)]
 
     def name_target(self, target: str) -> str:
         """What the page calls a target. Staff see its id, and customers its name."""

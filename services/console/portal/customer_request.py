@@ -17,6 +17,7 @@ from garant import client as api_client
 from garant.client import RequestRefused, ServiceClient, quote_path
 from garant.client.billing.portal import GET_OWN_ACCOUNT, OwnAccount
 from garant.client.status.account_month import GET_PORTAL_MONTH
+from garant.client.support.profile import SeverityTexts
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.pages.context import PageContext, choose_language
 from services.console.pages.renderer import read_locale
@@ -91,6 +92,10 @@ class CustomerContext(PageContext):
     @cached_property
     def vendor(self) -> Vendor:
         return self.portal.vendor.read()
+
+    @cached_property
+    def severity_texts(self) -> SeverityTexts:
+        return self.vendor.severities
 
     @cached_property
     def zone(self) -> str:

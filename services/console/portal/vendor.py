@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.support.portal import GET_VENDOR
-from garant.client.support.profile import Brand
+from garant.client.support.profile import Brand, SeverityTexts
 from garant.client.tokens import TokenMissing
 from garant.terms import BUILT_IN
 from garant.time import SECOND
@@ -31,11 +31,7 @@ class Vendor(Struct, frozen=True):
     links_paused: bool = False
     product: str = ""
     brand: Brand = Brand()
-    severities: dict[str, dict[str, dict[str, str]]] = {}
-
-    def severity_words(self, part: str, language: str) -> dict[str, str]:
-        """Each "name" or "definition" that the terms in force have, by severity."""
-        return self.severities.get(part, {}).get(language, {})
+    severities: SeverityTexts = {}
 
 
 class KnownVendor:

@@ -18,7 +18,7 @@ from starlette.datastructures import FormData, UploadFile
 from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
 from garant.client.author import CONTACT_PREFIX
 from garant.client.billing.subscriptions import GET_REGION, RegionResponse
-from garant.client.support.profile import Profile
+from garant.client.support.profile import GET_SEVERITIES, Profile, SeverityTexts
 from garant.time import parse_instant
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.people import Person
@@ -97,6 +97,10 @@ class RequestContext(PageContext):
     def region(self) -> RegionResponse:
         """The defaults of new customers; none while billing is away, which then takes no customer either."""
         return self.start(lambda: call_if_offered(self.billing, GET_REGION))() or GET_REGION.read({})
+
+    @cached_property
+    def severity_texts(self) -> SeverityTexts:
+        return self.start(lambda: call_if_offered(self.support, GET_SEVERITIES))() or {}
 
     @cached_property
     def colleagues(self) -> dict[str, str]:

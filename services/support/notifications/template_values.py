@@ -114,6 +114,7 @@ def terms_values(
     return {
         "version": shown_version(event.version, others),
         "effective": locale.day(since),
+        "transition_title": terms_locale(language).text("title_transition"),
         "transition": terms_locale(language).text("transition"),
         "nothing": terms_locale(language).text("nothing"),
         "binding_url": terms.binding_url or "",

@@ -70,8 +70,8 @@ def _queue_acknowledgement(
         return "too-many"
     purpose = "uncovered" if due_at is None and not ticket.without_support else "acknowledgement"
     zone, settings, now = local_zone(connection, settings), apply_profile(connection, settings), clock()
-    name = read_severity_words(connection, now)[to.language].get(ticket.severity, "")
-    rendered = render_acknowledgement(settings, ticket, to, due_at, now, zone, ticket.without_support, name)
+    names = read_severity_words(connection, now)[to.language]
+    rendered = render_acknowledgement(settings, ticket, to, due_at, now, zone, ticket.without_support, names)
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"
 
@@ -84,11 +84,11 @@ def render_acknowledgement(
     now: int,
     zone: str = "",
     without_support: bool = False,
-    own_name: str = "",
+    own_names: dict[str, str] | None = None,
 ) -> RenderedEmail:
     """The email's text, with the deadline `due_at` (ms), or that no subscription covers the ticket. For one
-    `without_support` it says neither. `zone` is by default that of the settings. `own_name` is the vendor's
-    name for the ticket's severity."""
+    `without_support` it says neither. `zone` is by default that of the settings. `own_names` are the vendor's
+    names for the severities."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
@@ -100,8 +100,8 @@ def render_acknowledgement(
         values["subscription_ended"] = ticket.account != UNKNOWN_ACCOUNT
         return render_email("uncovered", to.language, values)
     values |= {
-        "severity": own_name or severity_names(to.language)[ticket.severity],
-        "names": severity_keywords(to.language),
+        "severity": (severity_names(to.language) | (own_names or {}))[ticket.severity],
+        "names": severity_keywords(to.language, own_names),
         "due": "" if due_at is None else format_instant(due_at, zone, to.language),
         "zone": zone,
         "late": due_at is not None and due_at <= now,

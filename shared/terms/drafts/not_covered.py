@@ -55,6 +55,10 @@ def explain_key(key: str, known: Collection[str]) -> str:
         return f"is not known here; write it like `{name}: {field_at(path).example}` under `{home}`"
     if re.search(r"\b(blocks?|increments?)\b|^per (\d+ )?(minute|hour)s?$", words):
         return "is not known here; write it like `credit: {rule: blocks, minutes: 30, percent_of_fee: 5}`"
+    if "within_days" in known and "hour" in words:
+        return (
+            "is not known here; write `within_days`, which run from the period's end and not from the outage"
+        )
     if key == "form" and "effective_on" in known:
         return f"must be at most {LATEST_FORM}; terms of a later form need a later release of Garant"
     if key in _HOMES and nearest(key, known) is None:

@@ -330,6 +330,10 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
             in_base, in_plan = getattr(base, section), getattr(own, section)
             if in_base and in_plan and getattr(in_base, key) and not getattr(in_plan, key):
                 yield Finding("plan_lacks_promise", ("plans", name, section, key), {"key": key}, name)
+        if base.uptime and own.uptime and own.uptime.fee_period != "month" == base.uptime.share_of:
+            yield Finding(
+                "plan_lacks_promise", ("plans", name, "uptime", "share_of"), {"key": "share_of"}, name
+            )
         if base.uptime and own.uptime and base.uptime.maintenance.windows:
             maintenance = own.uptime.maintenance
             if maintenance.excluded and not maintenance.windows:

@@ -184,7 +184,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.CHOICE,
             "period, or month: a credit's percentage is of the mean monthly fee",
             example="month",
-            synonyms={"month": ("monthly fee",)},
+            synonyms={"month": ("monthly", "monthly fee")},
             hint="share_of_hint",
             explanation=("percentages", lambda _: "are of the period's mean monthly fee"),
         ),

@@ -60,6 +60,8 @@ def describe_uptime_credit(
                 (locale.text("head_uptime"), locale.text("head_credit")),
                 tuple(_tier_row(locale, tier, uptime.fee_period) for tier in _falling_tiers(rule)),
             )
+    if uptime.period == "year":
+        yield locale.paragraph("rest_of_year")
     if uptime.fee_period != uptime.period and any(one.percent_of_fee is not None for one in _shares(uptime)):
         yield locale.paragraph("mean_fee", period=period)
     if outage is not None:

@@ -28,8 +28,6 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
         yield locale.paragraph("clock", "mixed" if always else "open", severities=severities)
     if not support.uses_hours:
         return
-    if support.out_of_hours is not None:
-        yield _deadlines(locale, "closed_response", support.out_of_hours, locale.text("allowance_usual"))
     allowances = {one for severity in locale.severity_names for one in support.allowances(severity)}
     if any(one.endswith("bd") for one in allowances - {NEXT_BUSINESS_DAY}):
         yield locale.paragraph("business_day", length=locale.minutes(support.business_day_minutes))
@@ -37,6 +35,8 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
         yield locale.paragraph("next_business_day")
     yield from locale.week_table("week", support.week, zone=zone)
     yield from _holidays(locale, support, since)
+    if support.out_of_hours is not None:
+        yield _deadlines(locale, "closed_response", support.out_of_hours, locale.text("allowance_usual"))
 
 
 def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:

@@ -17,7 +17,12 @@ MISSED = {"uptime_percent": "98.500", "target_percent": "99.9"}
 TIER = {"rule": "tiers", "percent_of_fee": "10", **MISSED}
 KINDS = [
     ("2027", TIER, "uptime in 2027", "10 % of the annual fee"),
-    ("2027", TIER | {"mean_of_months": 12, "times": "3"}, "uptime in 2027", "3 × 10 % of the monthly fee"),
+    (
+        "2027",
+        TIER | {"mean_of_months": "12", "times": "3"},
+        "uptime in 2027",
+        "3 × 10 % of the average monthly fee",
+    ),
     ("2027-Q2", TIER, "uptime in Q2 2027", "10 % of the quarterly fee"),
     ("2027-05", TIER | {"fee": "2000/3"}, "uptime in May 2027", "10% of CHF 666.67, the fee for the month"),
     (

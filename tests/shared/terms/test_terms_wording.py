@@ -161,7 +161,7 @@ def test_a_share_of_the_month_is_worded_as_the_average_monthly_fee():
     assert "5% of the annual fee for each full block of 30 minutes" in words(terms_with(yearly))
     text = words(terms_with(yearly, {"uptime.share_of": "month"}))
     assert "5% of the monthly fee for each full block" in text
-    assert "the average over those months of the year in which your subscription runs" in text
+    assert "the average for the part of the year in which your subscription runs" in text
     assert "annual fee" not in text
 
 

@@ -74,3 +74,9 @@ def test_a_word_that_names_two_severities_stands_for_the_more_urgent():
     names = [{"down": "Grave", "limited": "Down", "moderate": "P3"}]
     found = [parse_severity(f"[{word}] app", (), OURS, names) for word in ("grave", "down", "p3")]
     assert found == ["down", "down", "moderate"]
+
+
+@pytest.mark.parametrize("name", ["P1 – Kritisch", "P1 - Kritisch", "Kritisch (P1)", "P1: Kritisch"])
+def test_a_part_of_the_vendors_name_is_enough(name):
+    subjects = "[P1] app", "[kritisch] app", f"[{name}] app", "[ ] app"
+    assert [parse_severity(one, (), OURS, [{"down": name}]) for one in subjects] == ["down"] * 3 + [None]

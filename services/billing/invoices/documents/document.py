@@ -28,7 +28,7 @@ from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_inv
 from shared.calendar import month_of, next_month
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
-from shared.terms.credit_periods import credit_day, fee_length, period_dates, period_length, split_credit_id
+from shared.terms.credit_periods import credit_day, period_dates, period_length, split_credit_id
 from shared.user_input.words import spellings
 
 _DAY = timedelta(days=1)
@@ -413,7 +413,7 @@ def _describe_rate(calculation: Mapping[str, Any], period: str, currency: str, l
         key = "hours_per_day" if days > 1 else "hours_of_fee"
         return locale.text(key, n=calculation["hours_of_fee"], days=days)
     if "percent_of_fee" in calculation:
-        key = f"percent_of_{fee_length(period, calculation)}"
+        key = f"percent_of_{'mean' if 'mean_of_months' in calculation else period_length(period)}"
         key += "_named" if "fee" in calculation else ""
         fee = money(locale, round_half_up(Fraction(calculation.get("fee", 0)) * 100), currency)
         share = locale.text(key, n=locale.decimal(calculation["percent_of_fee"]), fee=fee)

@@ -39,7 +39,7 @@ def open_ticket(request: CustomerRequest) -> Response:
     if not found.can_open:
         raise HTTPException(404)
     severities, plans = terms_locale(request.locale.language).severity_names, found.subscriptions
-    severities |= request.vendor.severity_words("name", request.locale.language)
+    severities |= request.severity_words()
     if form.values and request.session:
         body = {"secret": request.session.secret, "contact": request.contact.contact, "key": form.key}
         typed = {

@@ -27,7 +27,7 @@ from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
 from shared.locations.monitors import REPORTED_BY
-from shared.terms.credit_periods import fee_length
+from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0
@@ -91,7 +91,9 @@ def _read_limits(request: PageContext, credit: Credit, found: Explanation | None
         yield line(locale.text("sum_used"), "", f"-{cap['used']}")
 
 
-def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str, months: int = 1) -> Sum:
+def _read_fee(
+    request: PageContext, fee: Sequence[FeeLine], currency: str, months: Fraction = Fraction(1)
+) -> Sum:
     """The days that make up a fee, and its mean where that is taken over several `months`."""
     locale, lines = request.locale, []
     for one in fee:
@@ -104,8 +106,8 @@ def _read_fee(request: PageContext, fee: Sequence[FeeLine], currency: str, month
         what = f"{locale.short_day(one.first)} – {locale.short_day(one.last)}"
         lines.append(SumLine(what, how, locale.decimal(format_fraction(Fraction(one.exact)))))
     total = sum((Fraction(one.exact) for one in fee), Fraction(0))
-    exact, mean = (locale.decimal(format_fraction(one)) for one in (total, total / months))
-    return Sum(lines, exact, [SumLine(locale.text("fee_mean"), f"{exact} / {months}", mean)] * (months > 1))
+    exact, count, mean = (locale.decimal(format_fraction(one)) for one in (total, months, total / months))
+    return Sum(lines, exact, [SumLine(locale.text("fee_mean"), f"{exact} / {count}", mean)] * (months > 1))
 
 
 def _describe_occasion(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
@@ -170,7 +172,7 @@ def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
     percent = locale.percent(calculation["percent_of_fee"])
     uptime = locale.percent(calculation["uptime_without_longer_cuts_percent"])
     fee = _format_fee(request, Fraction(calculation["fee"]), credit.currency)
-    what = f"sum_tier_{fee_length(credit.period, calculation)}"
+    what = f"sum_tier_{'month' if 'mean_of_months' in calculation else period_length(credit.period)}"
     return locale.text(what, percent=percent, uptime=uptime), f"{fee} × {percent}"
 
 
@@ -223,7 +225,7 @@ def add_explanation(
     path = request.request.url.path
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
-    months = (found.credit if found else event).calculation.get("mean_of_months", 1)
+    months = Fraction((found.credit if found else event).calculation.get("mean_of_months", 1))
     return {
         "record": record,
         "event": event,

@@ -114,6 +114,8 @@ def _read(form: Form, control: Control) -> Any:
         case "share":
             unit = read_field(form, f"{name}-unit", optional(choice(*control.parts), control.field.key))
             return {unit: unit and read_field(form, name, control.parts[unit].required_kind)}
+        case "allowance" if control.field.words[None] == "as_usual" and not control.is_used(form.values):
+            return None
         case "allowance":
             if (unit := form.choice(f"{name}-unit", ("m", "h", "bd", *_WITHOUT_NUMBER))) in _WITHOUT_NUMBER:
                 return _WITHOUT_NUMBER[unit]

@@ -40,7 +40,7 @@ def show(request: StaffRequest, account: str = "", q: str = "") -> Response:
         people=people,
         likely_caller=_guess_caller(people, request.form.values.get("q", "")),
         open_tickets=open_tickets,
-        severities=name_choices(request.locale, "severity", SEVERITIES),
+        severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
         limits=request.support.call(GET_LIMITS),
     )

@@ -18,7 +18,6 @@ from garant.client.support.inbox import (
     MessageWithText,
 )
 from services.console.access.people import Role
-from services.console.pages.forms import name_choices
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, SEVERITIES, read_customer
 from services.console.staff.request import RequestContext, StaffRequest
@@ -56,7 +55,7 @@ def show_email(request: StaffRequest, message: int) -> Response:
         claimed=next(iter(senders), None),
         why=_explain(request, email.reason),
         pictures=PICTURES,
-        severities=name_choices(request.locale, "severity", SEVERITIES),
+        severities=request.severity_choices(),
     )
 
 

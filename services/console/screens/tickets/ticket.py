@@ -78,7 +78,7 @@ def show(request: StaffRequest, ticket: str) -> Response:
         replies=_count_replies(details),
         copies_chosen=_read_copies(request) if "replies" in request.form.values else None,
         viewers=details.viewers,
-        severities=name_choices(request.locale, "severity", SEVERITIES),
+        severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
         today=request.today,

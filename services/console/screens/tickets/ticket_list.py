@@ -13,7 +13,7 @@ from garant.client.support.help_desks import GET_HELP_DESKS
 from garant.client.support.tickets import COUNT_TICKETS, LIST_TICKETS
 from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
-from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES
+from services.console.screens.tickets.screen import KINDS, SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from services.console.staff.task import call_if_offered
@@ -70,7 +70,7 @@ def show(
         customers=customers() or [],
         filters=typed,
         is_filtered=bool(filters),
-        severities=name_choices(request.locale, "severity", SEVERITIES),
+        severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
         more=more,
         is_first_page=not before,

@@ -242,7 +242,7 @@ def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
     is_answered = ticket.sla_status == "answered"
     tone = {"overdue": "down", "at-risk": "warn", "answered": "blue"}.get(ticket.sla_status, "")
     assignee = f" · {request.colleagues.get(ticket.assignee, ticket.assignee)}" if ticket.assignee else ""
-    severity = request.locale.text(f"severity_{ticket.severity}")
+    severity = request.name_severity(ticket.severity)
     return Task(
         "tickets",
         ticket.subject or request.locale.text("no_subject", ticket=ticket.ticket),

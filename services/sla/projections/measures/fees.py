@@ -15,7 +15,7 @@ from garant.terms import FeeBasis, Share
 from garant.time import MINUTE
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import by_hours
-from services.sla.projections.measures.subscriptions import SubscriptionHistory, months_in_service
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from shared import calendar
 
 
@@ -77,16 +77,17 @@ def by_share(
     is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
     """Credits the share once for each of `days`: hours of that day's rate, or a percentage of the fee of
-    `period`, which with `is_monthly` is the mean of its months in service. Returns the last fields of the
+    `period`, which `is_monthly` divides by the months in service. Returns the last fields of the
     calculation, too."""
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
-    months = max(months_in_service(view.subscription, *period), 1) if is_monthly else 1
-    fee *= Fraction(1, months)
-    fields: dict[str, Any] = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
-    if is_monthly:
-        fields["mean_of_months"] = months
+    fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
+    if is_monthly:  # a part of a month counts as that part, or a few days more would lower the credit
+        parts = fee_parts(view.subscription, *period, "price")
+        months = max(sum(Fraction(part.days, part.of_days) for part in parts), 1)
+        fee = Fraction(fee, months)
+        fields |= {"fee": format_exact(fee), "mean_of_months": str(months)}
     percent = Fraction(share.percent_of_fee or 0) * len(days)
     exact = fee * percent / 100
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}

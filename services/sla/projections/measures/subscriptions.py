@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from datetime import date, timedelta
+from datetime import date
 from fractions import Fraction
 
 from msgspec import Struct
@@ -166,15 +166,6 @@ def term_days(subscription: SubscriptionHistory, day: date) -> int:
 def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> Fraction:
     """So many `times` the price on `day` divided by the days of its term: hundredths, exact."""
     return Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
-
-
-def months_in_service(subscription: SubscriptionHistory, first: date, end: date) -> int:
-    """How many calendar months have a day in service within [first, end)."""
-    first, last = (
-        max(first, subscription.starts_on),
-        min(end, subscription.ends_on or end) - timedelta(days=1),
-    )
-    return 0 if last < first else (last.year - first.year) * 12 + last.month - first.month + 1
 
 
 def all_targets(subscription: SubscriptionHistory) -> set[str]:

@@ -20,7 +20,6 @@ from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import CreditKey, granted_credits
 from services.sla.projections.measures.fees import by_share
 from services.sla.projections.measures.periods import period_of
-from services.sla.projections.measures.subscriptions import months_in_service
 from shared import calendar
 from shared.terms.credit_periods import is_credit_promised
 
@@ -81,9 +80,10 @@ def cap_on(
         first, end = calendar.term_of(day, subscription.starts_on, subscription.term_months)
         rate_day, basis = first, "days"
     else:
-        first, end = calendar.add_months(month, -11), calendar.next_month(month)
-        rate_day = view.first_day(month)
-        times /= months_in_service(subscription, first, end) or 1
+        months = [calendar.add_months(month, count) for count in range(-11, 1)]
+        first, end, rate_day = months[0], calendar.next_month(month), view.first_day(month)
+        ends_on = subscription.ends_on or end
+        times /= sum(view.first_day(one) < min(calendar.next_month(one), ends_on) for one in months) or 1
     exact, fields = by_share(view, cap, basis, (first, end), [rate_day])
     if cap.hours_of_fee is None and times != 1:
         exact, fields = exact * times, fields | {"times": str(times)}

@@ -207,6 +207,8 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         count = started_days(counted_ms)
         exact = daily_rate(view.subscription, first_day, count)
         rates = {"days": [rate_line(view, first_day)] * count}
+    if version.terms.uptime.period == "year":  # also for a month, the SLA page gives until the year's end
+        end_on = calendar.period_containing(month, "year").end
     conditions = credit_conditions(version, end_on - _DAY)
     return credit_amount(
         exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits

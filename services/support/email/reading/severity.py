@@ -16,6 +16,7 @@ from shared.locales.locale import LANGUAGES
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 
 _BRACKETED = re.compile(r"\s*\[([^\[\]]{1,60})\]")
+_BETWEEN_PARTS = re.compile(r"[–—:/,()\[\]]| - ")
 
 
 def _plain(text: str) -> str:
@@ -37,11 +38,11 @@ def parse_severity(
 ) -> Severity | None:
     """The severity that an email names, None if it names none: the first of the words in brackets in front
     of the subject that is one, else the part behind the + of our own address. `own_names` are the vendor's
-    names by severity, in each language. A word that names two severities stands for the more urgent one."""
-    named = [
-        *_WORDS.items(),
-        *((_plain(its[one]), one) for one in SEVERITIES for its in own_names if one in its),
-    ]
+    names by severity, in each language; "P1" and "Critical" each stand for "P1 – Critical". A word that
+    names two severities stands for the more urgent one."""
+    own = ((its[one], one) for one in SEVERITIES for its in own_names if one in its)
+    parts = ((_plain(part), one) for name, one in own for part in (name, *_BETWEEN_PARTS.split(name)))
+    named = [*_WORDS.items(), *(pair for pair in parts if pair[0])]
     words = dict(sorted(named, key=lambda pair: -SEVERITIES.index(pair[1])))
     text, at = strip_subject(subject), 0
     while found := _BRACKETED.match(text, at):

@@ -7,6 +7,7 @@ an ordinary blank there.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime
 from decimal import Decimal
 from functools import cache
@@ -31,10 +32,11 @@ def severity_names(language: Language) -> dict[str, str]:
     return terms_locale(language).severity_names
 
 
-def severity_keywords(language: Language) -> dict[str, str]:
+def severity_keywords(language: Language, own_names: Mapping[str, str] | None = None) -> dict[str, str]:
     """What customers write in the subject to set each severity."""
     keywords: dict[str, str] = email_locale(language).translations["severity_keywords"]
-    return keywords
+    usable = {one: name for one, name in (own_names or {}).items() if "[" not in name and "]" not in name}
+    return keywords | usable
 
 
 def format_instant(ms: int, zone_name: str, language: Language) -> str:

@@ -8,16 +8,16 @@ from hashlib import sha256
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
-from garant.client.support.profile import Brand, Profile
+from garant.client.support.profile import Brand, Profile, SeverityTexts
 from garant.errors import Conflict
 from services.support.email.writing.brand_email import read_brand
 from services.support.installation.profile.store import read_profile, update_profile
-from services.support.subscriptions.accepted_terms import fixed_zone
-from shared.database import read_transaction, write_transaction
+from services.support.subscriptions.accepted_terms import fixed_zone, read_severity_words
+from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.requests.support.profile import ProfileChange
 
 
-def profile_routes(engine: Engine) -> APIRouter:
+def profile_routes(engine: Engine, clock: Clock = wall_clock) -> APIRouter:
     routes = APIRouter(prefix="/profile", tags=["people"])
 
     @routes.get("")
@@ -31,6 +31,12 @@ def profile_routes(engine: Engine) -> APIRouter:
         """What pages, emails and PDFs show of it, with the logo itself."""
         with read_transaction(engine) as connection:
             return read_brand(connection)
+
+    @routes.get("/severities")
+    def show_severities() -> SeverityTexts:
+        """Each `name` and `definition` in the terms in force, by language and severity."""
+        with read_transaction(engine) as connection:
+            return {part: read_severity_words(connection, clock(), part) for part in ("name", "definition")}
 
     @routes.patch("")
     def update(body: ProfileChange) -> Profile:

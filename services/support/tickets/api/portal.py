@@ -22,6 +22,7 @@ from services.support.email.writing.translations import severity_keywords
 from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
@@ -39,11 +40,6 @@ _EMAILS_MOST = 50
 def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock = wall_clock) -> APIRouter:
     """The routes, for `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
-    write_to = HowToWrite(
-        address=settings.address,
-        reopen_days=settings.reopen_days,
-        keywords={language: severity_keywords(language) for language in LANGUAGES},
-    )
 
     @routes.get("")
     def list_tickets(account: AnyId, page: Annotated[OwnTicketQuery, Query()]) -> OwnTickets:
@@ -61,6 +57,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
             found = _describe_tickets(connection, account, list(rows[: page.limit]))
             plans = read_active_plans(connection, settings, account, clock())
             can_open = can_open_tickets(settings, read_profile(connection), account)
+            write_to = _explain_how_to_write(connection, settings, clock())
         form = {"can_open": can_open, "subscriptions": plans}
         following = rows[page.limit - 1].number if len(rows) > page.limit else None
         return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to, **form})
@@ -84,7 +81,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
                 "emails": [_read_email(connection, one) for one in shared[-_EMAILS_MOST:]],
                 "tag": f"[{row.ticket}]" if ticket_ids_in(f"[{row.ticket}]") else None,
                 "left_out": len(shared[:-_EMAILS_MOST]),
-                "write_to": write_to,
+                "write_to": _explain_how_to_write(connection, settings, clock()),
             }
         return OwnThread.model_validate(values)
 
@@ -103,6 +100,15 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
         raise NotFound("no such email")
 
     return routes
+
+
+def _explain_how_to_write(connection: Connection, settings: SupportSettings, now: int) -> HowToWrite:
+    names = read_severity_words(connection, now)
+    return HowToWrite(
+        address=settings.address,
+        reopen_days=settings.reopen_days,
+        keywords={language: severity_keywords(language, names[language]) for language in LANGUAGES},
+    )
 
 
 def _get_own_ticket(connection: Connection, account: str, ticket: str) -> Row[Any]:

@@ -73,6 +73,7 @@ def test_valid_terms_pass_and_survive_every_way_of_writing_them(check, tmp_path)
     ("old", "new", "reason"),
     [
         ("form: 4", "form: 5", "terms.yaml:1: form: must be at most 4"),
+        ("30 days", "{within_hours: 72}", "and not from the outage"),
         ("minutes: 30", "minutes: 0", "terms.yaml:13: terms.uptime.credit.minutes"),
         ("percent_of_fee: 5, ", "", "give either percent_of_fee or hours_of_fee"),
         ("8 hours", "nbd", "out_of_hours.cloud.serious: nbd is in business days"),

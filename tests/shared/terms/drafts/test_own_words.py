@@ -190,7 +190,8 @@ def test_the_review_names_what_the_vendor_did_not_choose():
     added, on_claim = (format_added_sentences(draft(SHAPES[name])) for name in ("built-in", "plans"))
     for words in ("automatically", "carries over", "still owed", "could not measure", "acknowledgement"):
         assert words in added
-    for words in ("We promise an uptime", "You have to claim", "automatically"):
+    assert "after the last day of the month" in on_claim  # the vendor chose the days, but not their start
+    for words in ("We promise an uptime", "automatically"):
         assert words not in on_claim
     assert "acknowledgement" in on_claim
     assert "has no exclusions" in added

@@ -161,6 +161,13 @@ def test_a_gap_below_the_target_is_given_in_minutes():
             "credits.caps.0",
             terms(credits=CreditTerms(caps=(Cap("period", Decimal(50)),)), period="year", share_of="month"),
         ),
+        (
+            "plan_lacks_promise",
+            "plans.gold.uptime.share_of",
+            replace(
+                terms(period="year", share_of="month"), plans={"gold": Plan(terms(period="quarter").uptime)}
+            ),
+        ),
         ("twelfth_unused", "credits.fee", terms(Exact(), credits=CreditTerms("twelfth"))),
         ("credits_unused", "credits", terms(Tiers(()), credits=CreditTerms(claim=Claim(30)))),
         ("plan_same_as_base", "plans.gold", replace(BUILT_IN, plans={"gold": Plan(uptime=BUILT_IN_UPTIME)})),

@@ -250,7 +250,7 @@ def test_a_backdated_plan_moves_the_credit_between_year_and_quarter():
     [
         (tiers(("99.9", "10")), "2026-01-01", "300.00"),
         (tiers(("99.9", "10")), "2026-03-01", "300.00"),
-        (tiers(("99.9", "10")), "2026-02-15", "286.36"),  # ten and a half fees in eleven months
+        (tiers(("99.9", "10")), "2026-02-15", "300.00"),  # ten and a half fees in ten and a half months
         (PerDay(5, percent_of_fee=Decimal(10)), "2026-01-01", "300.00"),
         (Blocks(240, Decimal(10)), "2026-01-01", "600.00"),
         (Blocks(240, hours_of_fee=Decimal(744)), "2026-01-01", "6000.00"),
@@ -265,3 +265,18 @@ def test_a_cap_stays_a_share_of_the_whole_period():
     rules = CreditTerms(caps=(Cap("period", Decimal(1)),))
     terms = promise(replace(BY_YEAR, credit=tiers(("99.9", "50")), share_of="month"), credits=rules)
     assert totals(run_year(terms, NINE_HOURS).emitted) == {YEAR: "360.00"}
+
+
+def test_less_than_a_month_in_service_has_the_fee_that_it_cost():
+    terms = promise(replace(BY_YEAR, share_of="month"), credits=CreditTerms("price"))
+    story = run_year(terms, ("2026-12-30 06:00", "2026-12-30 15:00"), starts_on="2026-12-22", price="3100.00")
+    assert totals(story.emitted) == {YEAR: "100.00"}
+
+
+def test_a_month_under_yearly_terms_can_be_claimed_until_after_the_year():
+    terms = promise(plans={"yearly": Plan(BY_YEAR)}, credits=CreditTerms(claim=Claim(3)))
+    story = run_november(
+        terms, IN_NOVEMBER, starts_on="2026-10-01", before=[changed("2026-11-01", plan="yearly")]
+    )
+    [credit] = granted(story.emitted)
+    assert (credit.period, credit.calculation["claim"]) == ("2026-11", {"until": "2027-01-03"})
