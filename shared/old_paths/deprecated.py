@@ -8,7 +8,6 @@ from typing import Any
 import yaml
 from msgspec import Struct
 
-from shared.calendar import period_containing
 from shared.terms.credit_periods import period_length
 from shared.terms.fields.lookup import all_fields, field_at
 from shared.terms.rules import TermsOn, judged_period
@@ -35,11 +34,6 @@ def parse_mapping(text: str, name: str, expected: str) -> YamlMapping:
     document = parse_document(text, name, expected)
     document.check()
     return YamlMapping(read_untyped(document), document.root)
-
-
-def quarter_name(month: date) -> str:
-    """How the quarter that contains `month` is written: "2026-Q4"."""
-    return period_containing(month, "quarter").name
 
 
 def is_quarter(period: str) -> bool:

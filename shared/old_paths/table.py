@@ -1043,7 +1043,6 @@ NAMES: dict[str, dict[str, str]] = {
             "TrialAlert UrgentTickets"
         ),
     },
-    "shared.calendar": {"shared.old_paths.deprecated": "quarter_name"},
     "shared.customer_emails": {
         "garant.client.support.notifications": "QueuedEmails",
         "shared.requests.support.customer_emails": (

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 from datetime import date
+from functools import lru_cache
 
 from garant.choices import PeriodLength
 from garant.time import parse_instant
@@ -24,6 +25,7 @@ def split_credit_id(credit: str) -> tuple[str, str, str]:
     return subscription, cause, name
 
 
+@lru_cache(maxsize=1_024)  # thousands of credits can have the same period
 def read_period(period: str) -> CalendarPeriod | None:
     """The month, quarter or year with this name; None for any other period."""
     if (match := _PERIOD.fullmatch(period)) is None:
