@@ -26,6 +26,7 @@ from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.sla import other_terms
 from tests.sla.projections.engine.test_sla_properties import lines_of
 from tests.sla.story import Story, cancelled, changed, close_month, corrected, november, started, terms_with
 from tests.sla.support_story import answered, logged, opened, subscribed, withdrawn
@@ -70,7 +71,10 @@ def counts_of_events(story):
             counts = {"down": one.down_ms, "met": met is True, "missed": met is False}
             last[one.subscription, one.month] = one.account, one.month, counts
         elif isinstance(one, events.CreditGranted):
-            last[one.credit] = one.account, month_of_credit(one, zone), {f"credits {one.currency}": one.total}
+            month = month_of_credit(
+                one, zone, story.projection.history.subscriptions[one.subscription].ends_on
+            )
+            last[one.credit] = one.account, month, {f"credits {one.currency}": one.total}
         elif isinstance(one, events.ResponseDue):
             severities[one.ticket] = one.severity
         elif type(one) in outcomes:
@@ -288,3 +292,11 @@ def test_a_replica_that_begins_anew_voids_the_report_until_it_is_whole_again():
 def test_what_cannot_be_reported_is_refused(asked, error, message):
     with pytest.raises(error, match=message):
         four_customers().report(*asked)
+
+
+def test_a_leavers_yearly_credit_counts_in_the_month_of_its_verdict():
+    terms = other_terms.promise(other_terms.uptime(period="year"))
+    story = other_terms.run_year(terms, ("2026-03-10 06:00", "2026-03-10 18:00"))
+    story.record(cancelled("2026-06-16"))
+    months = Reported(story).report("2026-01", "2026-12").months
+    assert [one.month for one in months if counts_of(one).keys() & {"missed", "credits CHF"}] == ["2026-06"]

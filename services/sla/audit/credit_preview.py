@@ -272,7 +272,11 @@ def _change(
     view: SubscriptionView, credit: CreditGranted, before: int, highest: int, kind: ChangeKind
 ) -> CreditChange:
     ids = credit.account, credit.subscription, credit.credit
-    month, percent, is_due_to_gaps = month_of_credit(credit, view.zone), None, False
+    month, percent, is_due_to_gaps = (
+        month_of_credit(credit, view.zone, view.subscription.ends_on),
+        None,
+        False,
+    )
     if (dates := period_dates(credit.period)) is not None:
         figures, uptime = period_figures(view, credit.period), view.terms_of(dates[0]).terms.uptime
         percent = figures.uptime_percent

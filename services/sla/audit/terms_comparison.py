@@ -182,10 +182,11 @@ def sum_up_partition(
             "support.zone can give the opening hours another one."
         )
     for credit in credits.values():
-        if is_credit_promised(
-            history.terms, credit.period, history.subscriptions[credit.subscription].starts_on
-        ):
-            of_month = figures[month_of_credit(credit, zone), credit.account, credit.currency]
+        subscription = history.subscriptions[credit.subscription]
+        if is_credit_promised(history.terms, credit.period, subscription.starts_on):
+            of_month = figures[
+                month_of_credit(credit, zone, subscription.ends_on), credit.account, credit.currency
+            ]
             of_month.credits += credit.total
             of_month.late_credits += credit.total if credit.cause == "response" else 0
     for ticket, key in missed.items():

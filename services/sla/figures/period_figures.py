@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 
 from msgspec.structs import asdict
 
@@ -12,7 +12,7 @@ from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.periods import month_name
 from services.sla.projections.measures.subscriptions import MonthFigures
-from shared.calendar import add_months, local_date, month_of, period_containing
+from shared.calendar import local_date, month_of, period_containing
 from shared.terms.credit_periods import period_dates, period_length
 
 
@@ -39,16 +39,17 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
     )
 
 
-def month_of_credit(credit: Credit, zone: str) -> str:
-    """The month that a credit is counted in, like "2026-11": its own, the last of its quarter or year, or the
-    one in which its outage began or its ticket was due."""
-    return month_name(month_of_period(credit.period, zone))
+def month_of_credit(credit: Credit, zone: str, ends_on: date | None = None) -> str:
+    """The month that a credit is counted in, like "2026-11": the last of its period before the subscription
+    `ends_on` a date, or the one in which its outage began or its ticket was due."""
+    return month_name(month_of_period(credit.period, zone, ends_on))
 
 
-def month_of_period(period: str, zone: str) -> date:
+def month_of_period(period: str, zone: str, ends_on: date | None = None) -> date:
     """The same by the period in the credit's id, as the month's first date."""
-    dates = period_dates(period)
-    return month_of(local_date(parse_instant(period), zone)) if dates is None else add_months(dates[1], -1)
+    if (dates := period_dates(period)) is None:
+        return month_of(local_date(parse_instant(period), zone))
+    return max(month_of(min(dates[1], ends_on or date.max) - timedelta(days=1)), dates[0])
 
 
 def rights_to_terminate(history: History) -> set[tuple[str, str, str]]:

@@ -8,6 +8,7 @@ from datetime import date
 from fractions import Fraction
 
 from garant.money import round_half_up
+from services.sla.figures.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
 from services.sla.figures.responses import resolution_of, response_outcome
@@ -108,7 +109,7 @@ def _add_credits(months: Months, view: SubscriptionView, terms: TermsVersions) -
     subscription = view.subscription
     for key, credit in granted_credits(view):
         if credit.total and is_credit_promised(terms, key.period, subscription.starts_on):
-            tally = months[calendar.month_of(calendar.local_date(key.at, terms.zone))]
+            tally = months[month_of_period(key.period, terms.zone, subscription.ends_on)]
             add_count(tally.credits, subscription.currency, credit.total)
             if key.cause == "response":
                 add_count(tally.late_credits, subscription.currency, credit.total)
