@@ -72,7 +72,7 @@ def test_only_the_words_that_were_changed_are_changes(browser, start_console, tm
         page.goto("/terms/new")
         press(page, "Review changes")
         expect(page.get_by_role("heading", name="No changes")).to_be_visible()
-        expect(page.get_by_text("Clause 2 · Title: Missing in the language ‘en’")).to_be_visible()
+        expect(page.get_by_text("Clause 2 · Title: This has no text in the language ‘en’")).to_be_visible()
         press(page, "Back to form")
         page.get_by_label("Address of the legally binding text").fill("")
         press(page, "Review changes")
