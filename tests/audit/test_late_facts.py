@@ -33,6 +33,7 @@ from shared.calendar import local_date
 from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
 from shared.locales.locale import LANGUAGES
+from shared.terms.credit_periods import read_period
 from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
@@ -576,7 +577,7 @@ def test_late_facts_lead_to_what_the_projection_has_published():
                 )
                 continue
             closed = results.months.get((name, month))
-            assert last.missed_after == bool(closed and (closed.quarter or closed).met is False), seed
+            assert last.missed_after == bool(closed and (closed.longer or closed).met is False), seed
             assert last.credit_after == credited(results, true.terms.zone)[name, month], seed
     assert compared
 
@@ -587,12 +588,8 @@ def credited(results, zone):
         month = one.period
         if one.cause != "uptime":
             month = f"{local_date(parse_instant(month), zone):%Y-%m}"
-        elif "Q" in month and one.total:
-            judged = (
-                m
-                for (name, m), closed in results.months.items()
-                if name == one.subscription and closed.quarter
-            )
-            [month] = (m for m in judged if one.period == f"{m[:4]}-Q{(int(m[5:]) + 2) // 3}")
+        elif one.total and (period := read_period(month)).length != "month":
+            closed = (results.months.get((one.subscription, f"{first:%Y-%m}")) for first in period.months)
+            [month] = (each.month for each in closed if each and each.length == period.length)
         totals[one.subscription, month] += one.total
     return totals

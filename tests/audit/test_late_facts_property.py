@@ -18,7 +18,7 @@ from msgspec.structs import asdict, replace
 from cli.audit.replay import journal_entries
 from garant import events
 from garant.events.codec import decode_entry_with_event
-from garant.time import DAY, Instant
+from garant.time import DAY, SECOND, Instant
 from services.sla.late_facts.facts import Facts
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.late_facts.rule import GRACE_MS
@@ -155,7 +155,8 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
             shuffled = Random(seed).sample(range(len(entries)), len(entries))
             shuffled.sort(key=lambda index: make_timely(entries[index], zone) is not None)
             for kind, index in {type(entries[index].event): index for index in shuffled}.items():
-                late = entries[index]
+                # Events of one instant are one late fact with their net effect, so it comes a little later.
+                late = replace(entries[index], recorded_at=Instant(entries[index].recorded_at + 2 * SECOND))
                 if not make_timely(late, zone):
                     late = replace(late, recorded_at=Instant(late.recorded_at + 2 * DAY))
                 if timely := make_timely(late, zone):
