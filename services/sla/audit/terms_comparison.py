@@ -182,11 +182,9 @@ def sum_up_partition(
             "support.zone can give the opening hours another one."
         )
     for credit in credits.values():
-        subscription = history.subscriptions[credit.subscription]
-        if is_credit_promised(history.terms, credit.period, subscription.starts_on):
-            of_month = figures[
-                month_of_credit(credit, zone, subscription.ends_on), credit.account, credit.currency
-            ]
+        its = history.subscriptions[credit.subscription]
+        if is_credit_promised(history.terms, credit.period, its.starts_on):
+            of_month = figures[month_of_credit(credit, zone, its.ends_on), credit.account, credit.currency]
             of_month.credits += credit.total
             of_month.late_credits += credit.total if credit.cause == "response" else 0
     for ticket, key in missed.items():
