@@ -12,7 +12,6 @@ from typing import Any, Protocol
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 
-from garant.choices import TERM_MONTHS
 from garant.client.answer import Answer
 from garant.time import format_instant, parse_instant
 from services.console.pages.forms import Form
@@ -106,7 +105,7 @@ def _environment() -> Environment:
     environment.globals.update(word_termination=word_termination, word_zero_credit=word_zero_credit)
     environment.globals.update(word_ticket_changes=word_ticket_changes, list_check_kinds=list_kinds)
     environment.globals.update(word_blocked=word_blocked, word_invoicing_limits=word_invoicing_limits)
-    environment.globals.update(name_monitor=lambda key: FORMATS[key].product, months_in=TERM_MONTHS)
+    environment.globals.update(name_monitor=lambda key: FORMATS[key].product)
     icons: Any = environment.get_template("layout/icons.html").module
     icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment

@@ -15,7 +15,7 @@ from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import ask_status, read_tickets
-from shared.calendar import month_of
+from shared.calendar import month_of, period_containing
 from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import is_for_month, period_dates
 
@@ -68,6 +68,7 @@ def _render(request: CustomerContext, month: date) -> Response:
         claimable=[one for one in credits if one.status == "claimable" and is_present],
         format_amount=format_amount,
         downtime=format_downtime,
+        is_inside=lambda length: month < period_containing(month, length).months[-1],
         first_day=lambda period: (period_dates(period) or (month,))[0],
     )
 
