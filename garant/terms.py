@@ -133,7 +133,7 @@ class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
 
 
 class Blocks(_WithShare, frozen=True, tag_field="rule", tag="blocks"):
-    """Each full block of so many `minutes` in the period's downtime earns a share of the fee."""
+    """Each full block of `minutes` in the period's downtime earns a share of the fee."""
 
     minutes: Annotated[int, Meta(ge=1, le=100_000)]
     percent_of_fee: PercentOfFee | None = None
@@ -195,6 +195,17 @@ class UptimeTerms(_Section, frozen=True):
     """Whether a period's days out of service count as up."""
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
     """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
+
+    @property
+    def shares(self) -> tuple[Share, ...]:
+        """The shares of the fee that `credit` names: its tiers, or the rule itself if it has a share."""
+        rule = self.credit
+        return rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay | Blocks) else ()
+
+    @property
+    def has_percentage(self) -> bool:
+        """Whether any share of `credit` is a percentage of the fee."""
+        return any(one.percent_of_fee is not None for one in self.shares)
 
     @property
     def fee_period(self) -> PeriodLength:
@@ -453,10 +464,10 @@ class Plan(_Section, frozen=True):
 
 _LINE_END = re.compile("\r\n|[\r\x0b\x0c\x85\u2028\u2029]")
 _CONTROL = re.compile("[\0-\t\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufffe\uffff]")
-"""Tabs, and what could steer a terminal or turn the direction of a page. They are listed by number, because
-the Unicode of a Python must not decide what terms say."""
+"""The characters that become spaces in the vendor's texts: tabs, and those that could steer a terminal or
+reverse the direction of a page. They are listed by number, so that every Python reads terms alike."""
 LONGEST_WORDS = {"title": 200, "text": 10_000, "name": 60, "definition": 1_000}
-"""The most characters in one language."""
+"""The most characters that each kind of the vendor's texts can have in one language."""
 ALL_WORDS_MOST = 60_000
 """The most characters of all texts together. The review's form sends them twice, in up to 12 bytes each."""
 BINDING_URL = re.compile(r"https?://[\w.-]+(:[0-9]+)?([/?#][\w.~:/?#@!$&'()*+,;=%\[\]-]*)?\Z", re.ASCII)
@@ -513,6 +524,8 @@ class SeverityWords(_Words, frozen=True):
 
 
 class Severities(_Section, frozen=True):
+    """The vendor's names and definitions of the four severities."""
+
     down: SeverityWords = SeverityWords()
     serious: SeverityWords = SeverityWords()
     moderate: SeverityWords = SeverityWords()

@@ -2222,7 +2222,7 @@ components:
       additionalProperties: false
     Blocks:
       title: Blocks
-      description: Each full block of so many `minutes` in the period's downtime earns a share of the fee.
+      description: Each full block of `minutes` in the period's downtime earns a share of the fee.
       type: object
       properties:
         rule:
@@ -4554,6 +4554,7 @@ components:
       - journal
     Severities:
       title: Severities
+      description: The vendor's names and definitions of the four severities.
       type: object
       properties:
         down:

@@ -43,7 +43,7 @@ class QuarterFigures(Struct, frozen=True, gc=False):
 
 
 class EndOfPeriod:
-    """The figures of a month, which include those of the quarter or year that ends with it."""
+    """A base class for a month's figures, which gives access to the quarter or year that the month ends."""
 
     __slots__ = ()
     if TYPE_CHECKING:

@@ -206,13 +206,9 @@ class Locale:
 
     def calendar_period(self, day: date, length: PeriodLength) -> str:
         """The name of the month, quarter or year that contains `day`."""
-        return (
-            str(day.year)
-            if length == "year"
-            else self.quarter(day)
-            if length == "quarter"
-            else self.month(day)
-        )
+        if length == "year":
+            return str(day.year)
+        return self.quarter(day) if length == "quarter" else self.month(day)
 
     def instant(self, ms: int, zone_name: str) -> str:
         """An instant to the second: "28 nov. 2026, 14:05:10", or "28 nov. 2026, 14:05" at a full minute. Of

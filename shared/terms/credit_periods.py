@@ -46,7 +46,8 @@ def period_length(period: str) -> PeriodLength:
 
 
 def credit_day(period: str, zone: str) -> date | None:
-    """The local date on which the period of a credit begins; None where `period` is no such period."""
+    """The local date on which the period of a credit begins. None where `period` is neither a month, a
+    quarter, a year nor an instant."""
     if (dates := period_dates(period)) is not None:
         return dates[0]
     try:

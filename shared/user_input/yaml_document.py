@@ -206,7 +206,7 @@ def find_line(root: yaml.Node, at: Sequence[str | int]) -> tuple[int, list[str |
 
 
 def find_node(root: yaml.Node, at: Sequence[str | int]) -> tuple[yaml.Node, int, list[str | int]]:
-    """The node at the path `at`, followed by what `find_line` returns."""
+    """Finds the node at the path `at`. Returns it with its line and the part of the path that exists."""
     node, path, line = root, list[str | int](), 1
     for step in at:
         if isinstance(step, int) and isinstance(node, yaml.SequenceNode) and step < len(node.value):

@@ -100,7 +100,7 @@ class RequestContext(PageContext):
 
     @cached_property
     def severity_texts(self) -> SeverityTexts:
-        return self.start(lambda: call_if_offered(self.support, GET_SEVERITIES))() or {}
+        return self.unless_away(lambda: call_if_offered(self.support, GET_SEVERITIES)) or {}
 
     @cached_property
     def colleagues(self) -> dict[str, str]:

@@ -7,6 +7,7 @@ from typing import Literal
 from sqlalchemy import Connection, func, select
 
 from garant.choices import LANGUAGES
+from garant.client.support.profile import SeverityTexts
 from garant.terms import BUILT_IN
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
@@ -28,6 +29,11 @@ def read_severity_words(
     versions, default = accepted_terms(connection), read_profile(connection).language
     severities = versions.on(local_date(now, versions.zone)).terms.severities
     return {language: severities.pick(part, language, default) for language in LANGUAGES}
+
+
+def read_severity_texts(connection: Connection, now: int) -> SeverityTexts:
+    """Both the names and the definitions of `read_severity_words`, as the portal and the console get them."""
+    return {part: read_severity_words(connection, now, part) for part in ("name", "definition")}
 
 
 def fixed_zone(connection: Connection) -> str | None:

@@ -180,7 +180,7 @@ def _check_shares(uptime: UptimeTerms, credits: CreditTerms) -> Iterator[Finding
         yield Finding("blocks_without_cap", ("uptime", "credit"))
     if uptime.share_of == "period":
         return
-    if uptime.period == "month" or not _has_percentage(uptime.credit):
+    if uptime.period == "month" or not uptime.has_percentage:
         yield Finding("share_of_unused", ("uptime", "share_of"))
         return
     for index, cap in enumerate(credits.caps):
@@ -297,19 +297,14 @@ def _check_unused(terms: Terms) -> Iterator[Finding]:
         credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):
             yield Finding("credits_unused", path, {}, owner)
-        elif credits.fee == "twelfth" and not any(_has_percentage(*_list_rules(one)) for one in some):
+        elif credits.fee == "twelfth" and not any(map(_has_percentage, some)):
             yield Finding("twelfth_unused", (*path, "fee"), {}, owner)
 
 
-def _list_rules(terms: Terms) -> tuple[object, ...]:
-    """The parts of the terms that can name a share of the fee; None where the terms lack one."""
-    rule, late = terms.uptime and terms.uptime.credit, terms.support and terms.support.late_credit
-    return rule, late, *terms.credits.caps
-
-
-def _has_percentage(*rules: object) -> bool:
-    shares = (one for rule in rules for one in getattr(rule, "tiers", [rule]))
-    return any(getattr(one, "percent_of_fee", None) is not None for one in shares)
+def _has_percentage(terms: Terms) -> bool:
+    late = terms.support and terms.support.late_credit
+    shares = (*(terms.uptime.shares if terms.uptime else ()), late, *terms.credits.caps)
+    return any(one and one.percent_of_fee is not None for one in shares)
 
 
 def _has_credits(terms: Terms) -> bool:
@@ -330,7 +325,8 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
             in_base, in_plan = getattr(base, section), getattr(own, section)
             if in_base and in_plan and getattr(in_base, key) and not getattr(in_plan, key):
                 yield Finding("plan_lacks_promise", ("plans", name, section, key), {"key": key}, name)
-        if base.uptime and own.uptime and own.uptime.fee_period != "month" == base.uptime.share_of:
+        is_monthly_in_base = base.uptime is not None and base.uptime.share_of == "month"
+        if is_monthly_in_base and own.uptime and own.uptime.fee_period != "month":
             yield Finding(
                 "plan_lacks_promise", ("plans", name, "uptime", "share_of"), {"key": "share_of"}, name
             )

@@ -62,7 +62,7 @@ def describe_uptime_credit(
             )
     if uptime.period == "year":
         yield locale.paragraph("rest_of_year")
-    if uptime.fee_period != uptime.period and any(one.percent_of_fee is not None for one in _shares(uptime)):
+    if uptime.fee_period != uptime.period and uptime.has_percentage:
         yield locale.paragraph("mean_fee", period=period)
     if outage is not None:
         longer = _longer_than(locale, outage.longer_than_ms // MINUTE)
@@ -135,7 +135,7 @@ def describe_settlement(
     yield locale.paragraph("at_end", credits.at_end)
 
     rule = uptime and uptime.credit
-    of_uptime = _shares(uptime) if uptime else ()
+    of_uptime = uptime.shares if uptime else ()
     shares: list[tuple[str, Share]] = [(uptime.fee_period if uptime else "", one) for one in of_uptime]
     shares += [("month", late_credit)] if late_credit else []
     shares += _caps_by_span(credits, uptime, outage).items()
@@ -150,11 +150,6 @@ def describe_settlement(
     if any(one.hours_of_fee is not None for one in of_uptime):
         yield locale.paragraph("hourly_fee", "" if isinstance(rule, PerDay) else "first_day", period=period)
     yield from state_options(locale, "credits", credits)
-
-
-def _shares(uptime: UptimeTerms) -> tuple[Share, ...]:
-    rule = uptime.credit
-    return rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay | Blocks) else ()
 
 
 def _period(uptime: UptimeTerms | None) -> str:

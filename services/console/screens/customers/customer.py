@@ -25,7 +25,6 @@ from garant.client.billing.subscriptions import (
     PeriodResponse,
     SubscriptionEventResponse,
     SubscriptionResponse,
-    YearResponse,
 )
 from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
 from garant.client.status.account_month import LIST_CONSEQUENCES
@@ -43,7 +42,6 @@ from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of
-from shared.figures.month_wording import name_period
 from shared.locales.postal_address import format_address
 from shared.user_input.countries import country_names, list_missing_parts
 
@@ -245,12 +243,12 @@ def _details(
         months=list(dropwhile(lambda month: month.figures is None, months)),
         quarters=[
             (
-                name_period(
-                    longer.year if isinstance(longer, YearResponse) else longer.quarter, request.locale
+                request.locale.calendar_period(
+                    date.fromisoformat(f"{month}-01"), "year" if one.year else "quarter"
                 ),
                 longer,
             )
-            for one in figures.values()
+            for month, one in figures.items()
             if (longer := one.year or one.quarter)
         ],
         coming=list(_describe_coming(request, subscription)),

@@ -203,13 +203,14 @@ def _build_control(field: TermsField, prefix: str = "") -> Control:
             for key, kind in (("currency", kinds.CURRENCY), ("amount", kinds.PRICE))
         ]
     inner_prefix = field.prefix if widget == "rows" else prefix + field.prefix
-    parts = _join_share([_build_control(part, inner_prefix) for part in inner])
     if widget == "rule":  # two rules that each have a share of the fee get an input each
         parts = [
             replace(one, rule=str(rule.__struct_config__.tag))
             for rule in field.classes
             for one in _join_share([_build_control(part, inner_prefix) for part in fields_of(rule).values()])
         ]
+    else:
+        parts = _join_share([_build_control(part, inner_prefix) for part in inner])
     parts.sort(key=lambda one: bool(one.parts) or one.widget == "severities")  # single inputs are read first
     by_key = {one.name if one.rule and one.widget == "share" else one.field.key: one for one in parts}
     return Control(field, prefix + field.input_name, widget, by_key)

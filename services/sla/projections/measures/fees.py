@@ -77,8 +77,8 @@ def by_share(
     is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
     """Credits the share once for each of `days`: hours of that day's rate, or a percentage of the fee of
-    `period`, which `is_monthly` divides by the months in service. Returns the last fields of the
-    calculation, too."""
+    `period`. With `is_monthly`, that fee is first divided by the months in service. Returns the last fields
+    of the calculation, too."""
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)

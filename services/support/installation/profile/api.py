@@ -12,7 +12,7 @@ from garant.client.support.profile import Brand, Profile, SeverityTexts
 from garant.errors import Conflict
 from services.support.email.writing.brand_email import read_brand
 from services.support.installation.profile.store import read_profile, update_profile
-from services.support.subscriptions.accepted_terms import fixed_zone, read_severity_words
+from services.support.subscriptions.accepted_terms import fixed_zone, read_severity_texts
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.requests.support.profile import ProfileChange
 
@@ -36,7 +36,7 @@ def profile_routes(engine: Engine, clock: Clock = wall_clock) -> APIRouter:
     def show_severities() -> SeverityTexts:
         """Each `name` and `definition` in the terms in force, by language and severity."""
         with read_transaction(engine) as connection:
-            return {part: read_severity_words(connection, clock(), part) for part in ("name", "definition")}
+            return read_severity_texts(connection, clock())
 
     @routes.patch("")
     def update(body: ProfileChange) -> Profile:

@@ -18,7 +18,7 @@ from services.support.email.writing.brand_email import read_brand
 from services.support.installation.backups.review import are_links_paused
 from services.support.installation.sign_in import sessions
 from services.support.settings import SupportSettings
-from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
+from services.support.subscriptions.accepted_terms import local_zone, read_severity_texts
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.portal import LinkRequest, Secret
 
@@ -55,7 +55,7 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         with read_transaction(engine) as connection:
             brand, zone = read_brand(connection), local_zone(connection, settings)
             name, paused = brand.company or settings.vendor, are_links_paused(connection)
-            words = {part: read_severity_words(connection, clock(), part) for part in ("name", "definition")}
+            words = read_severity_texts(connection, clock())
         return Vendor(
             name=name, address=settings.address, zone=zone, brand=brand, links_paused=paused, severities=words
         )
