@@ -1,7 +1,8 @@
-"""The balance of each credit: what was granted, used by invoices, settled by hand, and is still open.
+"""Computes the balance of each credit: how much was granted, deducted by invoices and settled by hand, and
+how much is still open.
 
-A ledger entry is never changed; another one undoes it. So a balance is the sum of a credit's entries. This
-module reads no clock and no database.
+A ledger entry is never changed, only reversed by a later entry, so a balance is the sum of the credit's
+entries. This module reads no clock and no database.
 """
 
 from __future__ import annotations
@@ -18,32 +19,35 @@ from garant.money import Amount
 from garant.time import Instant
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
-"""What an entry records:
+"""What a ledger entry records:
 
-- credit: by how much a revision changed a credit.
-- deduction: what an invoice deducted or, above zero, took back.
-- reversal: the undoing of a deduction, because its invoice was voided.
-- settlement: what was paid out or waived by hand.
-- write-off: what was declined, or forfeited when the subscription ended or, above zero, is no longer.
+- credit: a revision raised or lowered a credit.
+- deduction: an invoice deducted a credit. With a positive amount, the invoice took back an earlier deduction.
+- reversal: a deduction was undone because its invoice was voided.
+- settlement: a credit was settled without an invoice from Garant, for example paid out by hand.
+- write-off: staff declined a credit, or it was forfeited when the subscription ended. A positive amount
+  reverses a write-off.
 """
 ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated"]
-"""Why a credit is held whatever its amount:
+"""Why a credit is held for a person's review, whatever its amount:
 
-- unmeasured: it would be smaller if the unmeasured time of its period had been up.
-- unconfirmed: it would be smaller without the outages that only a monitor has reported.
-- unpromised: it rests on the built-in terms, which the vendor never promised.
-- restated: the present rules lead to other revisions, and their total waits in quarantine.
+- unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
+- unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
+- unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
+- restated: the rules have changed and now give different revisions. The new total waits in quarantine.
 """
 PRICE = "price"
-"""The cause of settlements that pay out the difference after a lower price (see price_settlement.py)."""
+"""The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 RESTORED = "restored/"
-"""What the keys of settlements and releases begin with where a restore does not know their own."""
+"""The prefix of the keys that a restore makes up for settlements and releases whose original key is lost."""
 OFFSET_NOTE = "offset against other credits of the subscription"
-"""The note of settlements that cover a credit below zero with another one."""
+"""The `note` of the settlements that offset a negative credit against another credit of the same
+subscription."""
 
 
 class LedgerEntry(Struct, frozen=True):
-    """An entry of the ledger. `amount` (hundredths) is added to what the customer is still to get."""
+    """An entry in the credit ledger. `amount` is in hundredths: a positive amount raises what the vendor owes
+    the customer, and a negative amount lowers it."""
 
     sequence: int
     kind: EntryKind
@@ -66,14 +70,15 @@ class LedgerEntry(Struct, frozen=True):
     document: str | None = None
     """The number of another billing system's invoice or credit note that deducted the credit."""
     held: bool = False
-    """Whether a daily limit holds this revision."""
+    """Whether this revision is on hold because of a daily credit limit."""
     needs_claim: bool = False
     claim_until: date | None = None
     forfeits: bool = False
     claimed: bool = False
-    """These four are the conditions of this revision, and whether the credit is claimed by now."""
+    """Whether the customer has claimed the credit by now. The three fields above are the conditions that the
+    terms put on this revision."""
     review: ReviewReason | None = None
-    """Why this revision needs a review, unless somebody has released it."""
+    """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
 
 
 class _Conditions(NamedTuple):
@@ -99,79 +104,87 @@ class CreditBalance(Struct, frozen=True):
     revisions: tuple[int, ...] = ()
     last_total: Amount = Amount(0)
     used: Amount = Amount(0)
-    """What valid invoices have deducted, less what they took back."""
+    """The amount that valid invoices have deducted, minus the amount that they have taken back."""
     settled: Amount = Amount(0)
-    """What was paid out by hand (above zero) or waived (below)."""
+    """The amount that was settled without an invoice from Garant. It is positive for a payout, and negative
+    where a debt of the customer was waived."""
     held_amount: Amount = Amount(0)
-    """The sum of its held revisions; zero or less where later revisions took back what was beyond the
-    limit."""
+    """The sum of the credit's revisions that a daily limit holds. It is zero or negative if later revisions
+    have cancelled the increase that exceeded the limit."""
     number: int = 0
     booked_at: Instant = Instant(0)
     needs_claim: bool = False
     claim_until: date | None = None
-    """The last local date for the claim; None: at any time."""
+    """The last local date on which the customer can claim the credit. None if there is no deadline."""
     claimed: bool = False
     forfeits: bool = False
-    """Whether what is left of it is written off when the subscription has ended."""
+    """Whether the unused part of the credit is written off when the subscription has ended."""
     written_off: Amount = Amount(0)
     was_earned: bool = False
-    """Whether any revision had a total. Only those have conditions."""
+    """Whether any revision of the credit had a total other than zero. Only such revisions carry conditions,
+    such as a deadline for a claim."""
     review: ReviewReason | None = None
-    """Why its last revision needs a review, unless somebody has released it."""
+    """Why the credit's last revision needs a person's review. None if it needs no review, or if staff have
+    released it."""
     conditions: tuple[_Conditions, ...] = ()
-    """Those of the revisions that had a total, in the order of the revisions."""
+    """The conditions of each revision whose total was not zero, in the order of the revisions."""
 
     @property
     def open(self) -> Amount:
-        """Above zero: to be deducted from the next invoice. Below zero: to be taken back."""
+        """The amount that is still to be settled. The next invoice deducts a positive amount. A negative
+        amount means that the customer got too much, which is to be taken back."""
         return Amount(self.granted - self.used - self.settled - self.written_off - self.claimable)
 
     @property
     def is_unclaimed(self) -> bool:
-        """Whether it waits for a claim. What was deducted while it needed none stays deducted."""
+        """Whether the credit is waiting for the customer's claim. An amount that was deducted before the
+        credit needed a claim stays deducted."""
         gone = self.used + self.settled + self.written_off
         return self.needs_claim and not self.claimed and (not gone or self.granted > gone)
 
     @property
     def was_automatic(self) -> bool:
-        """Whether any revision needed no claim, so that the credit may have been approved without one."""
+        """Whether any revision needed no claim. If so, the credit may have been approved although the
+        customer never claimed it."""
         return not all(one.needs_claim for one in self.conditions)
 
     @property
     def claimable(self) -> Amount:
-        """What the customer has to ask for before it is open."""
+        """The amount that the customer has to claim before an invoice can deduct it."""
         return Amount(self.granted - self.used - self.settled - self.written_off if self.is_unclaimed else 0)
 
     def is_late(self, day: date) -> bool:
-        """Whether a claim on that local date comes after the last day."""
+        """Whether a claim made on the local date `day` misses the credit's deadline."""
         return self.claim_until is not None and day > self.claim_until
 
     @property
     def incomplete(self) -> bool:
-        """Whether revisions are missing, or do not add up to the total in the last one. An incomplete credit
-        is neither deducted nor taken back."""
+        """Whether revisions of the credit are missing, or their amounts do not add up to the total in the
+        last revision. Invoices neither deduct an incomplete credit nor take it back."""
         every_revision = tuple(range(1, len(self.revisions) + 1))
         return self.revisions != every_revision or self.granted != self.last_total
 
     @property
     def needs_release(self) -> bool:
-        """Whether a daily limit or a review holds whatever is open of the credit, now or after a claim."""
+        """Whether a daily limit or a review requires staff to release the credit. Unlike `held`, this can be
+        true while nothing is open, for example before the customer has claimed the credit."""
         return self.held_amount > 0 or self.review is not None
 
     @property
     def is_declined(self) -> bool:
-        """Whether somebody wrote it off, because the vendor never promised it."""
+        """Whether staff wrote the credit off because the vendor never promised it."""
         return self.review == "unpromised" and self.written_off > 0
 
     @property
     def held(self) -> bool:
-        """Whether no invoice may deduct the credit until it is released. A credit is held as a whole. One
-        below zero is never held, so that it can be taken back."""
+        """Whether no invoice may deduct the credit until staff release it. A credit is always held as a
+        whole. A credit with a negative open amount is never held, so that an invoice can take it back."""
         return self.needs_release and self.open > 0
 
     @property
     def status(self) -> CreditStatus:
-        """What became of the credit; only `status_on` knows whether it has expired."""
+        """The credit's status, ignoring the deadline for a claim. Use `status_on` to get "expired" as
+        well."""
         if self.claimable:
             return "claimable"
         if self.open:
@@ -183,7 +196,7 @@ class CreditBalance(Struct, frozen=True):
 
 
 def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
-    """The balance of each credit, in the order in which they were first booked."""
+    """Returns the balance of each credit, in the order in which the credits were first booked."""
     balances: dict[tuple[str, str], CreditBalance] = {}
     for entry in entries:
         if entry.cause == PRICE:
@@ -221,9 +234,14 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
 
 
 def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
-    """Of the conditions of the first and the last revision, those that are best for the customer count. So a
-    backdated change of plan takes away nothing that a credit was granted with, and can be undone. A credit
-    that was withdrawn begins anew."""
+    """Returns the balance with the conditions of the revision `entry` (claim, deadline, forfeiture) merged
+    in.
+
+    For each condition, the first and the last revision are compared, and the value that is better for the
+    customer applies. A backdated change of plan therefore cannot worsen the conditions that a credit was
+    granted with, and can be undone. If a credit fell to zero and was granted again, the new grant counts as
+    its first revision.
+    """
     added = _Conditions(
         entry.revision or 0, entry.amount == entry.total, entry.needs_claim, entry.claim_until, entry.forfeits
     )
@@ -258,7 +276,7 @@ UnsettledReason = Literal[
 
 
 class UnsettledCredit(Struct, frozen=True):
-    """The open amount (hundredths) of a credit that no coming invoice will settle, and why."""
+    """A credit that no future invoice will settle, with its open amount (in hundredths) and the reason."""
 
     account: str
     subscription: str
@@ -273,11 +291,12 @@ class UnsettledCredit(Struct, frozen=True):
 def find_unsettled(
     balances: Iterable[CreditBalance], *, account: str | None, currency: str | None, ended: bool
 ) -> list[UnsettledCredit]:
-    """The open credits of one subscription that no coming invoice will settle.
+    """Returns the open credits of one subscription that no future invoice will settle.
 
-    `account` is None for a subscription that was never started, and `ended` is whether all its terms are
-    invoiced. A credit below zero counts only as far as the subscription's other open credits do not cover it.
-    What is forfeited at the end is not among them.
+    `account` is None for a subscription that was never started. `ended` is whether all of the subscription's
+    billing periods are invoiced. A negative credit is returned only as far as the subscription's other open
+    credits do not cover it. Credits that are forfeited at the subscription's end are not returned as left
+    over.
     """
     unsettled: list[UnsettledCredit] = []
     deductible: list[CreditBalance] = []
@@ -305,7 +324,8 @@ def find_unsettled(
 
 
 def as_price_change(balance: CreditBalance) -> UnsettledCredit:
-    """The open price change of a term that was invoiced here before another system took over."""
+    """Reports an open price change as unsettled. This is for a billing period that Garant invoiced before
+    another system took over the invoicing, so no invoice from Garant will settle the change."""
     return _unsettled(balance, "price-changed", balance.open)
 
 

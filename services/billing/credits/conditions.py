@@ -1,6 +1,8 @@
-"""The conditions that the terms put on a credit: that it is claimed, and that it ends with the subscription.
+"""Reads the conditions that the terms put on a credit: whether the customer must claim it, and whether it is
+forfeited when the subscription ends.
 
-The SLA service writes them into the credit's calculation, so billing never reads the terms for them.
+The SLA service writes the conditions into the credit's calculation, so billing does not look them up in the
+terms.
 """
 
 from __future__ import annotations
@@ -25,8 +27,9 @@ class _Calculation(Struct):
 
 
 def read_conditions(credit: Credit) -> dict[str, Any]:
-    """The conditions of a revision as fields of its ledger entry; empty where it has none. Raises
-    ValidationError."""
+    """Returns a revision's conditions as the `LedgerEntry` fields `needs_claim`, `claim_until` and
+    `forfeits`, or an empty dict if it has no conditions. Raises ValidationError if the conditions are
+    malformed."""
     calculation = convert(credit.calculation, _Calculation)
     claim, forfeits = calculation.claim, calculation.at_end == "forfeited"
     if not credit.total or (claim is None and not forfeits):

@@ -1,4 +1,4 @@
-"""Turns the balances of credits into the answers of the HTTP API."""
+"""Converts credit balances into responses of the HTTP API."""
 
 from __future__ import annotations
 

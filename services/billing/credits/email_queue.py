@@ -1,4 +1,4 @@
-"""Queues changed credits for the email that tells customers of them."""
+"""Queues changed credits for the email that notifies customers of them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from services.billing.tables import credit_queue
 from shared.database import Clock, insert_all
 
 GATHER_MS = 5 * MINUTE
-"""How long a credit waits for others of its account, so that they are in one email."""
+"""How long a changed credit waits in the queue, so that several credits of an account go out in one email."""
 
 
 def queue_credits(
@@ -23,7 +23,8 @@ def queue_credits(
     unclaimed: Sequence[CreditBalance],
     clock: Clock,
 ) -> None:
-    """Notes, in the transaction that changes them, the credits that customers may have to be told of."""
+    """Queues approved and unclaimed credits for the email to the customer, if credit emails are switched on.
+    Call this in the transaction that changes the credits."""
     changes = [(one.account, one.credit, one.total - one.amount) for one in approved]
     changes += [(one.account, one.credit, 0) for one in unclaimed]
     if changes and find_switched_on(connection, "credits") is not None:

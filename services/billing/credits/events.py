@@ -1,8 +1,9 @@
-"""Publishes on billing.credits what invoices may deduct, and what became of it.
+"""Publishes an event on the topic billing.credits when a credit is approved for deduction, and when it is
+settled.
 
-The events are stored in the transaction that changes the ledger, so none is lost. Another billing system
-needs no more than these events: sla.credits also has credits that are held, or that nobody has
-claimed.
+The events are stored in the transaction that changes the ledger, so no event is lost. An external billing
+system needs only this topic. The topic sla.credits is unsuitable for it, because it also has held and
+unclaimed credits.
 """
 
 from __future__ import annotations
@@ -25,18 +26,21 @@ from shared.clock import Clock
 
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
-    """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody. Where a
-    credit needs a claim again, that is only what they have deducted already. A decrease is published even
-    while the credit is held: under a cap, another credit may be approved in its place.
+    """Publishes `CreditApproved` if the amount that invoices may deduct of a credit has changed.
 
-    A restored database books revisions again that were approved before; those publish nothing. The caller
-    holds the lock of the subscription.
+    While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because under
+    a cap another credit may be approved in its place. If an approved credit comes to need a claim, its
+    approved amount falls to the amount that was deducted already.
+
+    After a restore, the database books revisions again that were approved earlier, and these publish nothing.
+    The caller must hold the lock of the subscription.
     """
     publish_all_approved(connection, [balance], clock)
 
 
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
-    """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
+    """Does the work of `publish_approved` for each of `balances`, in order. A credit may appear in `balances`
+    several times."""
     queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
     complete = (one for one in balances if not (one.incomplete or one.is_declined))
     deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
@@ -69,7 +73,7 @@ def publish_all_approved(connection: Connection, balances: Sequence[CreditBalanc
 def _read_approved(
     connection: Connection, subscriptions: Collection[str]
 ) -> defaultdict[tuple[str, str], list[CreditApproved]]:
-    """What was approved so far, by subscription and credit."""
+    """Returns the `CreditApproved` events that were recorded so far, by subscription and credit id."""
     c = credit_events.c
     approved = defaultdict[tuple[str, str], list[CreditApproved]](list)
     for text in connection.scalars(select(c.event).where(c.subscription.in_(subscriptions))).all():
@@ -87,11 +91,12 @@ def record_use(
     /,
     **entry: Any,
 ) -> None:
-    """Adds a ledger entry that changes what is open `of` a credit by `amount`, and publishes it.
+    """Adds a ledger entry that changes the open amount of the credit `of` by `amount`, and publishes
+    `CreditSettled`.
 
     `document` is the number of the invoice or credit note, or the reference of a payment. `entry` has the
-    other columns of the ledger entry. The settlement of a price change is published, too: a restored database
-    would otherwise refund it again.
+    other columns of the ledger entry. The settlement of a price change is also published, because a restored
+    database would otherwise refund the price change a second time.
     """
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     same = {name: getattr(of, name) for name in names}

@@ -1,8 +1,9 @@
-"""The credit ledger in the database: books each credit that the SLA service grants once, and reads the
-entries.
+"""The credit ledger in the database. This module books each credit from the SLA service exactly once, and
+reads the ledger's entries.
 
-Two unique keys rule out a second booking: the credit's position in the SLA service's journal, and its id and
-revision. Entries are never deleted, so a record that is repeated after years is still recognised.
+Two unique keys prevent a second booking: the credit's position in the SLA service's journal, and the credit's
+id together with its revision. Entries are never deleted, so a duplicate record is recognised even years
+later.
 """
 
 from __future__ import annotations
@@ -67,16 +68,18 @@ from shared.runtime.failpoints import failpoint
 from shared.terms.credit_periods import split_credit_id
 
 BookingResult = Literal["booked", "held", "repeat", "quarantined"]
-"""What became of a credit:
+"""The result of booking a credit revision:
 
-- booked: the ledger has a new entry, also where nobody knows the subscription.
-- held: the same, but it exceeds a daily limit or needs a review, so no invoice deducts the credit yet.
-- repeat: it was booked before, and nothing changes.
-- quarantined: it contradicts the ledger or itself, so it is not booked, and somebody must decide.
+- booked: the ledger has a new entry. A credit is booked even if its subscription is unknown.
+- held: the ledger has a new entry, but no invoice deducts the credit yet, because it exceeds a daily limit or
+  needs a review.
+- repeat: the revision was booked before, so nothing changes.
+- quarantined: the revision contradicts the ledger or itself, so it is not booked until staff decide.
 """
 
 _LOCK_IDLE_MS = 30_000
-"""How long a transaction that blocks all other bookings may do nothing."""
+"""How long a transaction that holds the booking lock may stay idle before PostgreSQL closes its
+connection."""
 _OTHER_CONTENT = "the same record or revision is booked with other content"
 
 _Key = tuple[int | str, ...]
@@ -92,7 +95,7 @@ _OF_CREDIT = (
     "revision",
     "total",
 )
-"""The fields of a credit that its ledger entry has, too."""
+"""The names of the fields that are copied from a `Credit` event into its ledger entry."""
 
 _released_through = (
     select(func.coalesce(func.max(releases.c.through_entry), 0))
@@ -104,9 +107,9 @@ _released_through = (
     .scalar_subquery()
 )
 IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequence > _released_through)
-"""The condition for ledger entries that are held, where they are joined with their limit checks."""
+"""The SQL condition that a daily limit still holds a ledger entry. The query must join `limit_checks`."""
 NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
-"""The condition for ledger entries that wait for a review, where they are joined with `credit_reviews`."""
+"""The SQL condition that a ledger entry still waits for a review. The query must join `credit_reviews`."""
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
 IS_CLAIMED = (
@@ -116,7 +119,7 @@ IS_CLAIMED = (
     .correlate(ledger_entries)
     .exists()
 )
-"""The condition for the ledger entries of credits that were claimed."""
+"""The SQL condition that a ledger entry belongs to a credit with an accepted claim."""
 
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
@@ -162,8 +165,8 @@ _GRANTED_TO_ACCOUNTS = select(_check.account, _check.granted_to_account).where(
 
 
 def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
-    """The query for `_read_by_key`. Each column of the key is compared by itself, because SQLite uses no
-    index for a list of whole keys."""
+    """Builds a query for `_read_by_key` that selects the column `value` by the columns in `key`. Each key
+    column gets its own IN list, because SQLite uses no index for an IN list of tuples."""
     c = ledger_entries.c
     conditions = [c[name].in_(bindparam(f"key_{n}", expanding=True)) for n, name in enumerate(key)]
     return select(*(c[name] for name in (value, *key))).where(*conditions)
@@ -184,8 +187,8 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
 
 
 class ReceivedCredit(Struct, frozen=True):
-    """A credit to book. `record` are the bytes that it was decoded from, and `origin` is where they are on
-    Kafka."""
+    """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
+    the record's position in Kafka."""
 
     credit: Credit
     record: bytes
@@ -219,12 +222,14 @@ def book_credits(
     limits: CreditLimits,
     offsets: Mapping[str, int] | None = None,
 ) -> list[BookingResult]:
-    """Books up to MAX_IN_QUERY credits in one transaction, and returns what became of each: the same as if
-    they were booked one after another. The number of statements does not grow with theirs, except for those
-    that are quarantined or restated, have restored events or reverse a write-off.
+    """Books up to MAX_IN_QUERY credit revisions in one transaction, and returns a result for each revision.
+    The results are the same as if the revisions were booked one by one.
 
-    A consumer's `offsets` are stored with the entries: by them a restore knows that a database has credits
-    which Kafka lacks.
+    The number of SQL statements does not grow with the size of the batch. Only revisions that are quarantined
+    or restated, have restored events, or reverse a write-off need statements of their own.
+
+    The Kafka consumer's `offsets` are stored in the same transaction. A restore uses them to detect that the
+    database has credits that Kafka has lost.
     """
     results: list[BookingResult] = []
     with write_transaction(engine) as connection:
@@ -254,8 +259,13 @@ def book_credits(
 
 
 def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> None:
-    """Resolves a restated credit in quarantine, and brings the ledger to its total with a further revision,
-    which no daily limit holds. Raises NotFound, InvalidRequest for any other credit, and Conflict."""
+    """Accepts a restated credit that waits in quarantine: books one more revision, which brings the ledger to
+    the restated total. The daily limits do not apply to that revision.
+
+    Raises NotFound for an unknown `id`, and InvalidRequest if the credit is in quarantine for another reason.
+    Raises Conflict if a later total is in quarantine, or if the credit contradicts the ledger in more than
+    its total.
+    """
     with write_transaction(engine) as connection:
         if (row := connection.execute(select(quarantine).filter_by(id=id)).first()) is None:
             raise NotFound(f"no credit {id} in quarantine; see `garant credit quarantine`")
@@ -283,7 +293,8 @@ def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> 
 def _book_restored(
     connection: Connection, received: ReceivedCredit, now: Instant, limits: CreditLimits
 ) -> BookingResult:
-    """Books a credit with the restored events that wait for it, which may release or settle it."""
+    """Books one credit revision, and then the events that a restore recovered for the credit from
+    billing.credits. Those events may release or settle the credit."""
     (result,), balances = _book(connection, [received], now, limits)
     if not balances:
         return result
@@ -296,8 +307,8 @@ def _book_restored(
 def _book(
     connection: Connection, received: Sequence[ReceivedCredit], now: Instant, limits: CreditLimits
 ) -> tuple[list[BookingResult], list[CreditBalance]]:
-    """Reads what bears on the credits, decides on each in turn, and stores the new entries. Returns what
-    became of each credit, and the balance after each new entry."""
+    """Decides for each revision in turn whether it is booked, held, a repeat or quarantined, and stores the
+    new ledger entries. Returns the result of each revision, and the credit's balance after each new entry."""
     credits, day = [one.credit for one in received], local_date(now, limits.zone)
     records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
     to_accounts, to_all = _read_granted(connection, credits, day)
@@ -332,21 +343,24 @@ def _book(
 
 
 def publish_credit(connection: Connection, subscription: str, credit: str, clock: Clock) -> None:
-    """Tells other billing systems what may be deducted of a credit now, see `publish_approved`."""
+    """Reads a credit's balance and publishes how much of the credit invoices may deduct now (see
+    `publish_approved`)."""
     entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
     (balance,) = compute_balances(entries)
     publish_approved(connection, balance, clock)
 
 
 def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:
-    """Reverses write-offs as far as their credits were lowered or used since. It belongs in the transaction
-    that does this, or the customer would seem to owe the difference."""
+    """Reverses the part of each write-off that is too high because its credit was lowered or deducted
+    afterwards. Call this in the transaction that lowers or deducts the credit, or the customer would appear
+    to owe the difference."""
     balances = compute_balances(read_entries(connection, subscription))
     book_write_offs(connection, plan_reversals(balances), now)
 
 
 def _is_same_revision(credit: Credit, record: str) -> bool:
-    """After a change of the rules, a credit that stays the same may come again with another digest."""
+    """Whether `credit` equals the booked `record`, ignoring the digest and index in its journal position.
+    After a change of the rules, an unchanged revision can arrive again with a different digest."""
     return encode_without_digest(decode_credit(record.encode())) == encode_without_digest(credit)
 
 
@@ -359,13 +373,15 @@ def _unique_keys(credit: Credit) -> tuple[_Key, _Key]:
 
 
 def _read_by_key(connection: Connection, query: Select[Any], wanted: Sequence[_Key]) -> dict[_Key, Any]:
-    """A value of the ledger entries with the `wanted` keys, and perhaps of others."""
+    """Runs a query from `_select_by_key`, and returns the selected value of each ledger entry by its key. The
+    result may also contain keys that are not in `wanted`."""
     columns = {f"key_{n}": list(set(values)) for n, values in enumerate(zip(*wanted, strict=True))}
     return {tuple(row[1:]): row[0] for row in connection.execute(query, columns).all()}
 
 
 def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Key, str]:
-    """The records that were booked under the `_unique_keys` of the credits, by those keys."""
+    """Returns the booked Kafka records that have the same journal position, or the same id and revision, as
+    one of `credits`. The result is indexed by the keys from `_unique_keys`."""
     at, revisions = zip(*map(_unique_keys, credits), strict=True)
     by_position = _read_by_key(connection, _RECORDS_BY_POSITION, at)
     return by_position | _read_by_key(connection, _RECORDS_BY_REVISION, revisions)
@@ -385,7 +401,8 @@ def _read_entries_by_credit(
 def _read_granted(
     connection: Connection, credits: Sequence[Credit], day: date
 ) -> tuple[dict[tuple[str, str], Amount], dict[str, Amount]]:
-    """What was granted on `day` (see `GrantedToday`): by currency and account, and by currency to all."""
+    """Returns the amounts that were granted on `day` (see `GrantedToday`) as two dicts: each account's total
+    by (currency, account), and the total of all accounts by currency."""
     to_accounts: dict[tuple[str, str], Amount] = {}
     to_all: dict[str, Amount] = {}
     for currency in {one.currency for one in credits}:
@@ -398,7 +415,8 @@ def _read_granted(
 
 
 def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str | None:
-    """Why a new revision cannot be booked after these `entries` of its credit; None where it can."""
+    """Returns why a new revision contradicts itself or the booked `entries` of its credit, or None if the
+    revision can be booked."""
     if credit.cause == "response":
         if split_credit_id(credit.credit)[:2] != (credit.subscription, credit.cause):
             return "its id does not name its subscription, cause and ticket"
@@ -417,11 +435,12 @@ def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str |
 
 
 def lock_bookings(connection: Connection, subscriptions: Sequence[str] = ()) -> None:
-    """Makes all other bookings wait until this transaction ends, so that what is granted in a day is counted
-    correctly. Locks the `subscriptions` first.
+    """Locks `subscriptions`, and then blocks all other bookings until this transaction ends, so that the
+    daily totals for the credit limits are correct.
 
-    To rule out deadlocks, a transaction takes this lock after those of subscriptions, never before. A process
-    that stops in the middle of a booking loses its connection, and so all these locks.
+    To avoid deadlocks, a transaction must take the booking lock after its subscription locks, never before
+    them. If a process hangs in the middle of a booking, PostgreSQL closes its connection, which releases the
+    locks.
     """
     if connection.dialect.name == "postgresql":
         connection.execute(text(f"SET LOCAL idle_in_transaction_session_timeout = {_LOCK_IDLE_MS}"))
@@ -434,7 +453,8 @@ def _entry_values(credit: Credit, now: Instant) -> dict[str, Any]:
 
 
 def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant, day: date) -> None:
-    """Stores entries in their order, on which the running totals in their limit checks depend."""
+    """Inserts the ledger entries of new revisions, with their limit checks, conditions and reviews. The order
+    of `new` is kept, because each limit check holds a running total of the day."""
     if not new:
         return
     at = [_position(one.credit) for one, *_ in new]

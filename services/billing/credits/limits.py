@@ -23,15 +23,16 @@ NO_LIMIT = "none"
 
 
 class CreditLimits(Struct, frozen=True):
-    """The most (hundredths) that one account, and all accounts, may get on a date of `zone` without approval.
-    None is no limit; 0 holds every credit."""
+    """The daily credit limits: how much (in hundredths) one account, and all accounts together, may be
+    granted without approval on one date in the time zone `zone`. None means no limit, and 0 holds every
+    credit."""
 
     per_account: Amount | None
     all_accounts: Amount | None
     zone: str
     per_account_in: dict[str, Amount | None] = {}
     all_accounts_in: dict[str, Amount | None] = {}
-    """The same two for the currencies that have limits of their own."""
+    """`per_account_in` and `all_accounts_in` override the two general limits for single currencies."""
 
     def for_currency(self, currency: str) -> CreditLimits:
         return CreditLimits(
@@ -42,10 +43,11 @@ class CreditLimits(Struct, frozen=True):
 
 
 class GrantedToday(Struct, frozen=True):
-    """What was granted without approval on a day, in one currency (hundredths).
+    """The amounts that were granted without approval on one day, in hundredths of one currency.
 
-    `account` is the sum of the account's credits, with those that were taken back. `all_accounts` is the sum
-    over the accounts that gained something: what one account lost makes no room for others.
+    `account` is the account's net total, so a lowered credit reduces it. `all_accounts` adds up only the
+    accounts whose net total is positive, so lowering one account's credits leaves no extra room for other
+    accounts.
     """
 
     account: Amount = Amount(0)
@@ -53,8 +55,11 @@ class GrantedToday(Struct, frozen=True):
 
 
 class LimitCheck(Struct, frozen=True):
-    """Why a revision is held (None: it is not), the `limit` that it exceeds, and what is granted today with
-    it."""
+    """The result of checking a revision against the daily limits.
+
+    `hold_reason` is None if the revision is not held. `limit` is the limit that the revision exceeds, if any.
+    `granted` has the day's totals, which include the revision only if it is not held.
+    """
 
     hold_reason: HoldReason | None
     limit: Amount | None
@@ -64,11 +69,11 @@ class LimitCheck(Struct, frozen=True):
 def check_limits(
     amount: Amount, held_amount: Amount, granted: GrantedToday, limits: CreditLimits
 ) -> LimitCheck:
-    """Checks a revision of `amount` after what was `granted` today; `held_amount` is how much of the
-    same credit is held now.
+    """Checks a revision of `amount` against the daily limits. `granted` has today's totals so far, and
+    `held_amount` is how much of the same credit is on hold already.
 
-    A revision is held whole or not at all. Held credits do not count as granted, so one mistake does not hold
-    the correct credits after it. A revision below zero is never held because of a limit.
+    A revision is held whole or not at all. Held credits do not count as granted, so one wrong credit does not
+    put the correct credits after it on hold. A negative revision never exceeds a limit.
     """
     if held_amount > 0:
         return LimitCheck("held-credit", None, granted)
@@ -82,8 +87,9 @@ def check_limits(
 
 
 def parse_limits(text: str | None, default: Amount) -> tuple[Amount | None, dict[str, Amount | None]]:
-    """Parses a setting like "5000 JPY=800000" into the general limit and those by currency. Without a general
-    limit, `default` applies, multiplied for currencies with a small unit. Raises ValueError."""
+    """Parses a setting like "5000 JPY=800000" into the general limit and the limits of single currencies. If
+    the setting has no general limit, `default` applies, scaled up for currencies with a small unit, such as
+    the yen. Raises ValueError for a malformed setting."""
     parts, named = [] if text is None else text.split() or [text], dict[str, Amount | None]()
     general = parts.pop(0) if parts and "=" not in parts[0] else None
     for part in parts:

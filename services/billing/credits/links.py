@@ -1,6 +1,7 @@
-"""Links that show customers why they got a credit. Whoever has one sees the page, until it is switched off.
+"""Links to the page that explains a credit to the customer. Anybody who has a link can open the page, until
+staff revoke the link.
 
-The console makes the addresses; here is which credit a link shows, and who gave it out.
+The console builds the URLs. This module stores which credit each link shows, and who created the link.
 """
 
 from __future__ import annotations
@@ -17,12 +18,12 @@ from shared.database import Clock, lock_name, write_transaction
 
 
 def find_link(connection: Connection, credit: str) -> Row[Any] | None:
-    """The link to a credit that is switched on, if any."""
+    """Returns the credit's active link, or None if it has no active link."""
     return _read(connection, credit_links.c.credit == credit)
 
 
 def read_link(connection: Connection, number: int) -> Row[Any]:
-    """The link with this number. Raises NotFound where it was switched off."""
+    """Returns the link with this number. Raises NotFound if the link does not exist or was revoked."""
     link = _read(connection, credit_links.c.number == number)
     if link is None:
         raise NotFound(f"link {number} does not exist or was disabled")
@@ -30,13 +31,15 @@ def read_link(connection: Connection, number: int) -> Row[Any]:
 
 
 def _read(connection: Connection, condition: ColumnElement[bool]) -> Row[Any] | None:
-    """The link that meets the condition, if it is switched on; `author` is who made it (a staff id)."""
+    """Returns the active link that meets `condition`, or None. The row's `author` is the staff id of the
+    link's creator."""
     query = select(credit_links).where(condition, credit_links.c.ended_at.is_(None))
     return connection.execute(query).one_or_none()
 
 
 def create_link(engine: Engine, credit: str, clock: Clock) -> Row[Any]:
-    """Makes a link to a credit, or returns the one that it has. Raises NotFound for an unknown credit."""
+    """Creates a link to a credit's explanation, or returns the credit's active link if it has one. Raises
+    NotFound for an unknown credit."""
     with write_transaction(engine) as connection:
         lock_name(connection, credit_subscription(credit))
         read_credit(connection, credit)
@@ -48,7 +51,7 @@ def create_link(engine: Engine, credit: str, clock: Clock) -> Row[Any]:
 
 
 def end_link(engine: Engine, credit: str, clock: Clock) -> None:
-    """Switches the link to a credit off, for good. Without one it changes nothing."""
+    """Revokes a credit's link permanently. Does nothing if the credit has no active link."""
     c = credit_links.c
     with write_transaction(engine) as connection:
         connection.execute(

@@ -19,7 +19,8 @@ from shared.database import Clock, insert_missing
 def quarantine_credit(
     connection: Connection, credit: Credit, record: str, reason: str, origin: str, now: Instant
 ) -> None:
-    """Stores a credit with the `reason` why it is not booked. A record that comes again is only counted."""
+    """Puts a credit in quarantine, with the `reason` why it is not booked. If the same record is in
+    quarantine already, only its `times_seen` is increased."""
     digest = sha256(record.encode()).hexdigest()
     row = values_of(credit, quarantine) | {
         "digest": digest,
@@ -35,14 +36,16 @@ def quarantine_credit(
 
 
 def list_quarantined(connection: Connection, after: int = 0, limit: int | None = None) -> Sequence[Row[Any]]:
-    """The first `limit` credits after the id `after` that wait for a decision."""
+    """Returns up to `limit` quarantined credits that wait for a decision, starting after the quarantine id
+    `after`."""
     c = quarantine.c
     waiting = select(quarantine).where(c.resolved_at.is_(None), c.id > after)
     return connection.execute(waiting.order_by(c.id).limit(limit)).all()
 
 
 def count_quarantined(connection: Connection) -> tuple[int, Instant | None]:
-    """How many credits wait for a decision, and since when the oldest does."""
+    """Returns how many quarantined credits wait for a decision, and when the oldest of them arrived (None if
+    no credit waits)."""
     c = quarantine.c
     waiting = select(func.count(), func.min(c.first_seen_at)).where(c.resolved_at.is_(None))
     number, oldest = connection.execute(waiting).one()
@@ -50,7 +53,8 @@ def count_quarantined(connection: Connection) -> tuple[int, Instant | None]:
 
 
 def resolve_quarantined(connection: Connection, id: int, resolution: str, clock: Clock) -> None:
-    """Stores what was decided. Raises NotFound where no credit with this id waits for a decision."""
+    """Stores the staff's `resolution` of a quarantined credit, which ends its wait. Raises NotFound if no
+    undecided credit has this quarantine id."""
     resolved = connection.execute(
         update(quarantine)
         .where(quarantine.c.id == id, quarantine.c.resolved_at.is_(None))

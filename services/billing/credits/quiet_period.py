@@ -1,9 +1,10 @@
-"""The quiet period: after a change to a subscription or its credits, billing waits before it does anything by
-itself that cannot be taken back.
+"""The quiet period: after a change to a subscription or its credits, billing waits before it takes any
+automatic step that cannot be undone, such as issuing an invoice.
 
-The past is entered one fact at a time. A ticket of last month earns a credit until its response is entered,
-too. A revision does not say what caused it, so every change begins a quiet period, or prolongs the current
-one. It follows from the times in append-only tables, so there is nothing to store or to restore.
+Staff enter past events one at a time, so a credit can be wrong for a while. For example, a ticket from last
+month earns a credit for a late response until its response is entered too. A revision does not show what
+caused it, so every change starts a quiet period or extends the current one. Quiet periods are computed from
+timestamps in append-only tables, so they are neither stored nor restored.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ from services.billing.subscriptions.store import select_with_event
 from services.billing.tables import MAX_IN_QUERY, ledger_entries, subscription_events
 
 _LONGEST_MS = DAY
-"""Changes that never pause must not keep a credit from the customer for ever."""
+"""The maximum length of a quiet period. Without a maximum, constant changes would keep a credit from the
+customer for ever."""
 
 _entry, _event = ledger_entries.c, subscription_events.c
 _ids: BindParameter[list[str]] = bindparam("ids", expanding=True)
@@ -38,7 +40,8 @@ _CHANGES = union(
 
 
 class QuietPeriod(Struct, frozen=True):
-    """`began_at` is the first of the changes that followed each other without a long enough pause."""
+    """A time in which billing takes no irreversible automatic step for a subscription. `began_at` is the time
+    of the first change in a series of changes that came in quick succession."""
 
     began_at: Instant
     ends_at: Instant
@@ -47,8 +50,8 @@ class QuietPeriod(Struct, frozen=True):
 def find_quiet_periods(
     connection: Connection, subscriptions: Collection[str], minutes: int, now: Instant
 ) -> dict[str, QuietPeriod]:
-    """The current quiet period of each of the subscriptions that has one. It ends `minutes` after its last
-    change, and at the latest a day after its first."""
+    """Returns the current quiet period of each subscription that is in a quiet period. A quiet period ends
+    `minutes` after its last change, and at the latest one day after its first change."""
     ids, pause_ms = list(subscriptions) if minutes else [], minutes * MINUTE
     # Another instance's clock may be a little ahead; one that was years ahead must not stop anything.
     window = {"since": now - _LONGEST_MS - pause_ms, "until": now + pause_ms}

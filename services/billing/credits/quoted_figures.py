@@ -1,7 +1,8 @@
-"""The uptime and downtime that invoices, credit notes and other billing systems quote for a credit.
+"""Reads the uptime and downtime figures that are printed beside a credit on invoices and credit notes, and
+sent to other billing systems.
 
-A correction that leaves a credit's amount alone causes no revision, so the figures in the last revision may
-be outdated. Those of the closed months are not.
+A correction that does not change a credit's amount causes no new revision, so the figures in the last
+revision may be outdated. The figures of the closed months are always current, and are used where possible.
 """
 
 from __future__ import annotations
@@ -22,10 +23,12 @@ from shared.terms.credit_periods import credit_day, period_dates, period_length
 def read_quoted_credits(
     connection: Connection, credits: Collection[str], zone: str
 ) -> dict[str, dict[str, Any]]:
-    """Like `read_last_revisions`, but with the present uptime of each credit's period.
+    """Returns the last revision of each credit, like `read_last_revisions`, but with the current uptime of
+    the credit's period.
 
-    No event has the present length of an outage. Once its month is closed, the length is left out unless it
-    is that month's downtime. Until then, `as_of` is the date on which the length was booked.
+    An outage credit's `down_ms` may be outdated, and no event has the outage's current length. Once the
+    outage's month is closed, `down_ms` is therefore removed unless it equals the month's total downtime.
+    Before the month is closed, the revision gets a field `as_of` with the date on which it was booked.
     """
     records, c, entry = read_last_revisions(connection, credits), closed_months.c, ledger_entries.c
     for name, credit in records.items():

@@ -1,7 +1,9 @@
-"""Credits that the SLA service has restated, because its rules no longer lead to the booked revisions.
+"""Handles credits that the SLA service has restated: its rules have changed, and no longer give the revisions
+that the ledger has booked.
 
-The restatement waits in quarantine for a person, and so does every later revision: the ledger numbers them
-differently. Meanwhile what is booked of the credit is held.
+A restatement waits in quarantine until staff decide on it. Every later revision of the credit also goes into
+quarantine, because its revision number no longer matches the ledger's. Meanwhile the booked part of the
+credit is on hold.
 """
 
 from __future__ import annotations
@@ -21,11 +23,12 @@ from services.billing.tables import credit_reviews, ledger_entries, quarantine
 from shared.database import upsert_all
 
 RESTATED = "the rules have changed"
-"""How the reason for such a quarantine begins."""
+"""The prefix of the quarantine reason of a restated credit."""
 
 
 def find_restated(connection: Connection, credits: Sequence[Credit]) -> dict[str, int]:
-    """By id, the journal offset up to which each of the credits was restated before, if it was."""
+    """Returns the journal offset up to which each credit was last restated, by credit id. Credits that were
+    never restated are left out."""
     c = quarantine.c
     query = select(c.record).where(c.revision == 0, c.credit.in_({one.credit for one in credits}))
     found = (decode_credit(record.encode()) for record in connection.scalars(query.order_by(c.id)))
@@ -41,7 +44,9 @@ def is_restated(connection: Connection, credit: str) -> bool:
 def hold_restated(
     connection: Connection, credit: Credit, record: str, origin: str, now: Instant
 ) -> Literal["repeat", "quarantined"] | None:
-    """Handles a restatement, or a revision of a restated credit. Returns None for any other credit."""
+    """Quarantines a restatement, or a later revision of a restated credit, and puts the booked part of the
+    credit on hold. Returns "repeat" if the record was handled before, and None if the credit was never
+    restated."""
     if not is_restatement(credit):
         if (through := find_restated(connection, [credit]).get(credit.credit)) is None:
             return None

@@ -1,8 +1,8 @@
-"""Books the events of billing.credits that a restored database got back from Kafka.
+"""After a database restore, books the events that were recovered from the topic billing.credits.
 
-Their credit may be lost, too, and come again from sla.credits. Then they wait, and are booked in the
-transaction that books the credit: so a credit that was paid is never open, and one that was released never
-held. Nothing here publishes an event.
+The restored database may also lack the credit of such an event, until the credit arrives again from
+sla.credits. The event then waits, and is booked in the same transaction as its credit. A paid credit
+therefore never appears as open, and a released credit never appears as held. This module publishes no events.
 """
 
 from __future__ import annotations
@@ -42,12 +42,16 @@ STANDING_DEDUCTIONS: Select[Any] = (
     .outerjoin(_reversals, _reversals.c.reverses == ledger_entries.c.sequence)
     .where(ledger_entries.c.kind == "deduction", _reversals.c.sequence.is_(None))
 )
-"""The ledger entries of invoices that no other entry has undone."""
+"""The query for the ledger's deductions that have not been reversed."""
 
 
 def book_restored_events(connection: Connection, subscription: str, credit: str) -> bool:
-    """Books the restored events of a credit, as far as the ledger has the credit. Returns whether they
-    approve its last revision. The caller holds the lock of the subscription."""
+    """Books the events of a credit that a restore recovered from billing.credits. Events keep waiting if the
+    ledger still lacks their credit or revision.
+
+    Returns whether the events approve the credit's last revision. The caller must hold the lock of the
+    subscription.
+    """
     c = unbooked_events.c
     waiting = connection.execute(
         select(c.sequence, c.settled_by, credit_events.c.recorded_at, credit_events.c.event)
@@ -82,12 +86,14 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
 
 
 def split_credit(credit: str) -> tuple[str, str]:
-    """The cause, and the period or ticket, in a credit's id."""
+    """Returns the cause and the period (or ticket) from a credit's id: "S-1/uptime/2026-11" gives ("uptime",
+    "2026-11")."""
     return split_credit_id(credit)[1:]
 
 
 def find_voided_deduction(connection: Connection, event: CreditSettled) -> Row[Any] | None:
-    """The deduction that `event` undoes, if the database has its invoice."""
+    """Returns the ledger's deduction that `event` reverses because its invoice was voided. Returns None if
+    the ledger has no such deduction, for example because the database has lost the invoice."""
     c = ledger_entries.c
     of_invoice = c.invoice == event.document, c.amount == event.amount
     query = STANDING_DEDUCTIONS.where(*_of_credit(event.subscription, event.credit), *of_invoice)
@@ -99,7 +105,8 @@ def _of_credit(subscription: str, credit: str) -> tuple[ColumnElement[bool], ...
 
 
 def _release(connection: Connection, event: CreditApproved, sequence: int, at: Instant) -> None:
-    """Releases the revisions up to the approved one that a limit or a review holds."""
+    """Recreates a release that the restored database has lost: releases the credit's held revisions, up to
+    the revision that `event` approved."""
     c, release = ledger_entries.c, releases.c
     of_credit = release.subscription == event.subscription, release.credit == event.credit
     released = connection.execute(select(func.max(release.through_entry)).where(*of_credit)).scalar() or 0
@@ -129,7 +136,8 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
 
 
 def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
-    """Notes the claim that the approval of a revision which needs one proves. Who asked when is lost."""
+    """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
+    claim, the customer must have made one. The original author and date of the claim cannot be recovered."""
     c, claim = ledger_entries.c, claims.c
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
     needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
@@ -178,7 +186,9 @@ def _settle(
 
 
 def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, str, str | None]:
-    """The key, note and document of the settlement. No event has the reason that a person gave."""
+    """Returns the key, note and document for the ledger entry of a recovered settlement. The note is a
+    standard text, because events do not contain the reason that staff gave. A key of None means that the
+    caller must make up a key."""
     document = event.document
     match by:
         case "invoice":
@@ -199,7 +209,8 @@ def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, s
 
 
 def _close_transfer(connection: Connection, event: CreditSettled, at: Instant) -> None:
-    """Notes that the other system has deducted the credit under this reference, which is not used again."""
+    """Marks a credit's transfer to an external billing system as done, because the recovered `event` shows
+    that the system has deducted the credit. The transfer's reference is then not used again."""
     done = {"document": event.document, "next_attempt_at": None, "problem": None, "changed_at": at}
     same = {name: getattr(event, name) for name in ("account", "subscription", "credit", "currency")}
     row = {"reference": event.settlement, "amount": max(event.amount, 0), **same, **done}

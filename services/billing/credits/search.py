@@ -1,4 +1,4 @@
-"""Finds credits of all subscriptions by what became of them, and everything about one credit."""
+"""Searches the credits of all subscriptions, and reads the details of a single credit."""
 
 from __future__ import annotations
 
@@ -33,7 +33,8 @@ _HAS_EARLIER = select(_earlier.sequence).where(
 _FIRST_ENTRIES = select(_entry.sequence, _entry.subscription).where(
     _entry.revision.is_not(None), ~_HAS_EARLIER.exists()
 )
-"""A credit's first entry has its number, so a search ends as soon as the page is full."""
+"""The query for the first ledger entry of each credit. Credits are listed in the order of these entries, so
+the database can stop a search as soon as a page is full."""
 
 
 def find_credits(
@@ -45,9 +46,12 @@ def find_credits(
     limit: int = 100,
     today: date = date.min,
 ) -> list[CreditBalance]:
-    """The credits that meet all conditions, the newest first. `search` is a part of an account, of its
-    customer's name or of a credit's id; with `before` only those with lower numbers are found. What has
-    expired depends on the local date `today`."""
+    """Returns up to `limit` credits that match all given filters, newest first.
+
+    `search` matches a part of the account id, the customer's name or the credit's id. `before` selects
+    credits with a lower `number`, for paging. The local date `today` decides which unclaimed credits have
+    expired.
+    """
     c, query = ledger_entries.c, _FIRST_ENTRIES
     if account is not None:
         query = query.where(c.account == account)
@@ -64,7 +68,8 @@ def find_credits(
 
 
 def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
-    """The condition that is `CreditBalance.status_on` in SQL, for the first ledger entry of a credit."""
+    """Returns the SQL condition that a credit has `status`, as `CreditBalance.status_on` defines it. The
+    condition applies to the credit's first ledger entry."""
     c = ledger_entries.c
     is_held, is_unclaimed, is_written_off = (
         c.credit.in_(select(one.c.credit)) for one in (HELD_CREDITS, UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS)
@@ -90,7 +95,9 @@ def _first_entries(credits: Subquery) -> Select[Any]:
 
 
 def list_statuses(connection: Connection) -> list[CreditStatus]:
-    """The statuses that credits can have here: without those of conditions that no credit ever had."""
+    """Returns the credit statuses that are in use in this installation. "claimable" and "expired" are
+    included only if a credit has ever needed a claim, and "written-off" only if a credit was ever written
+    off."""
     needs_claim = select(credit_conditions).where(credit_conditions.c.needs_claim)
     has_claims, has_write_offs = connection.execute(
         select(needs_claim.exists(), select(write_offs).exists())
@@ -111,12 +118,12 @@ def read_credit(connection: Connection, credit: str) -> tuple[CreditBalance, lis
 
 
 def credit_subscription(credit: str) -> str:
-    """The subscription in a credit's id."""
+    """Returns the subscription id from a credit's id: "S-1/uptime/2026-11" gives "S-1"."""
     return split_credit_id(credit)[0]
 
 
 def list_releases(connection: Connection, subscription: str, credit: str) -> Sequence[Row[Any]]:
-    """Who released how much of a credit, and why."""
+    """Returns the releases of a credit, oldest first, each with its author, amount and reason."""
     c = releases.c
     query = select(releases).where(c.subscription == subscription, c.credit == credit)
     return connection.execute(query.order_by(c.sequence)).all()

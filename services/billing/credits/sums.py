@@ -1,4 +1,5 @@
-"""The balances of `balances.py` in SQL, to find the few credits that matter in a long ledger."""
+"""SQL versions of the balances in `balances.py`. They find the few open, held or unclaimed credits in a long
+ledger without loading all of its entries."""
 
 from __future__ import annotations
 
@@ -37,7 +38,8 @@ _entry, _check = ledger_entries.c, limit_checks.c
 
 
 def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> ScalarSelect[int]:
-    """`CreditBalance.open` of the credit that the outer query names, or else what is `claimable` of it."""
+    """Returns a subquery that sums the ledger entries of one credit of the outer query. The sum equals
+    `CreditBalance.open`, or `CreditBalance.claimable` while the credit is unclaimed."""
     c = ledger_entries.alias().c
     of_credit = c.subscription == subscription, c.credit == credit, c.cause != PRICE
     return select(func.sum(c.amount)).where(*of_credit).scalar_subquery()
@@ -67,8 +69,8 @@ _to_claim = (
 )
 _claimable = sum_open(_to_claim.c.subscription, _to_claim.c.credit)
 UNCLAIMED_CREDITS = select(_to_claim, _claimable.label("amount")).where(_claimable > 0).subquery("unclaimed")
-"""The credits of which something is `CreditBalance.claimable`: `subscription`, `credit`, `currency`, that
-`amount`, and `until` when."""
+"""A subquery for the credits that wait for the customer's claim. Its columns are `subscription`, `credit`,
+`currency`, the claimable `amount`, and the claim's deadline `until`."""
 
 WRITTEN_OFF_CREDITS = (
     select(
@@ -81,11 +83,12 @@ WRITTEN_OFF_CREDITS = (
     .having(func.sum(_entry.amount) != 0)
     .subquery("written_off")
 )
-"""The credits of which something is `CreditBalance.written_off`, with the same first four columns."""
+"""A subquery for the credits that are written off, wholly or in part. Its columns are `subscription`,
+`credit`, `currency` and the written-off `amount`."""
 
 
 def is_expired(today: date) -> ColumnElement[bool]:
-    """The condition for those of UNCLAIMED_CREDITS whose last day is over."""
+    """Returns the SQL condition that the claim deadline of a row in UNCLAIMED_CREDITS has passed."""
     return and_(UNCLAIMED_CREDITS.c.until.is_not(None), UNCLAIMED_CREDITS.c.until < today)
 
 
@@ -115,7 +118,7 @@ UNDER_REVIEW = (
     .where(_entry.sequence.in_(select(credit_reviews.c.entry).correlate(None)))
     .where(NEEDS_REVIEW, ~_later_revision.exists())
 )
-"""The last revisions that need a review, including those that nobody has claimed."""
+"""The query for the last revision of each credit that needs a review, including unclaimed credits."""
 _hold = union_all(_beyond_limit, UNDER_REVIEW).subquery().c
 _holds = (
     select(
@@ -131,8 +134,11 @@ HELD_CREDITS = (
     .where(_open > 0, _holds.c.credit.not_in(select(UNCLAIMED_CREDITS.c.credit)))
     .subquery("held")
 )
-"""The credits that are `CreditBalance.held`: `subscription`, `credit`, the open `amount`, the reason for a
-`review`, and the last ledger `entry` that exceeded a limit, or else the one under review."""
+"""A subquery for the credits that are on hold (see `CreditBalance.held`).
+
+Its columns are `subscription`, `credit`, the open `amount`, the reason for a `review`, and `entry`. `entry`
+is the last ledger entry that exceeded a daily limit or, if there is none, the entry under review.
+"""
 
 
 _sums = (
@@ -173,8 +179,9 @@ _OPEN_CREDITS = (
 
 
 def list_open_credits(connection: Connection, among: Among = None) -> Sequence[Row[str, str, str, bool]]:
-    """The `subscription`, `account` and `currency` of the credits that are open or incomplete, and whether
-    one `is_doubtful`: incomplete, or below zero. Credits that are alike in these have one row."""
+    """Returns the distinct rows (`subscription`, `account`, `currency`, `is_doubtful`) of all credits that
+    are open or incomplete. `is_doubtful` is true for a credit that is incomplete or has a negative open
+    amount."""
     if connection.dialect.name == "postgresql":
         connection.execute(text("SET LOCAL jit = off"))  # compiling this takes longer than running it
     return connection.execute(_OPEN_CREDITS.where(is_among(_sum.subscription, among))).all()

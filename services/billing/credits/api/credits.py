@@ -36,7 +36,8 @@ CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime
 
 
 def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes: int = 0) -> APIRouter:
-    """Lists and shows credits, and switches their links on and off."""
+    """Builds the routes that list and show credits, and that create and revoke the links to their
+    explanations."""
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/credits", responses=PAGED, response_model=list[BookedCreditResponse])
@@ -55,8 +56,8 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes
 
     @routes.get("/credit-statuses")
     def statuses() -> list[CreditStatus]:
-        """Lists the statuses that are worth filtering by: those of claims and write-offs only once there are
-        such credits."""
+        """Lists the statuses by which credits can be filtered. "claimable" and "expired" are listed only if a
+        credit has ever needed a claim, and "written-off" only if a credit was ever written off."""
         with read_transaction(engine) as connection:
             return list_statuses(connection)
 
@@ -64,12 +65,13 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes
 
     @routes.put("/credits/{credit:path}/link", response_model=LinkResponse)
     def link(credit: CreditPath) -> Row[Any]:
-        """Makes a link to the page that explains the credit to the customer; a credit has one at most."""
+        """Creates a link to the page that explains the credit to the customer. If the credit has an active
+        link already, that link is returned."""
         return create_link(engine, credit, clock)
 
     @routes.delete("/credits/{credit:path}/link", status_code=204)
     def unlink(credit: CreditPath) -> Response:
-        """Switches the link off, for good."""
+        """Revokes the link to the credit's explanation. A revoked link never works again."""
         end_link(engine, credit, clock)
         return Response(status_code=204)
 
@@ -82,7 +84,8 @@ def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC", quiet_minutes
 
     @routes.get("/credit-links/{number}", response_model=LinkResponse)
     def show_link(number: Annotated[int, Path(ge=1, lt=2**63)]) -> Row[Any]:
-        """Shows which credit a link leads to; 404 where it was switched off."""
+        """Shows which credit the link with this number explains. Responds with 404 if the link was
+        revoked."""
         with read_transaction(engine) as connection:
             return read_link(connection, number)
 

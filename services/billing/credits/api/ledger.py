@@ -30,8 +30,8 @@ from shared.web.paging import PAGED, CutPage, PageByNumber
 def ledger_routes(
     engine: Engine, clock: Clock, connector: Connector | None = None, zone: str = "UTC"
 ) -> APIRouter:
-    """Shows the credits of a subscription, and settles and releases them. `connector` leads to the system
-    that issues the invoices."""
+    """Builds the routes that list, settle and release the credits of a subscription. `connector` is the
+    client of the external billing system that issues the invoices, if there is such a system."""
     routes = APIRouter(tags=["credits"])
 
     def balances_of(subscription: str) -> list[dict[str, Any]]:
@@ -42,8 +42,8 @@ def ledger_routes(
 
     @routes.get("/subscriptions/{subscription}/credits", response_model=list[CreditResponse])
     def credits(subscription: AnyId) -> list[dict[str, Any]]:
-        """Lists a subscription's credits: what was granted, used by invoices and settled by hand, and what is
-        open."""
+        """Lists a subscription's credits, each with the amounts that were granted, deducted by invoices and
+        settled by hand, and the amount that is still open."""
         return balances_of(subscription)
 
     @routes.get(
@@ -70,8 +70,9 @@ def ledger_routes(
 
     @routes.post("/subscriptions/{subscription}/settlements", response_model=list[CreditResponse])
     def settle(subscription: AnyId, body: SettleCredit) -> list[dict[str, Any]]:
-        """Records that another billing system deducted a credit, that it was paid out, or that one which
-        cannot be taken back is waived."""
+        """Records that a credit was settled without an invoice from Garant: another billing system deducted
+        it, or staff paid it out. A negative amount without a `document` waives money that the customer owes
+        because the credit was lowered after its deduction."""
         if connector is not None and body.document is None:
             ask_before_payout(engine, connector, body.credit, body.settlement, zone, clock)
         settle_credit(

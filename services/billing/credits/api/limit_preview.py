@@ -1,5 +1,5 @@
-"""Says which credits the daily limits would hold if they were granted now, and what other conditions would
-make payable. Nothing is booked."""
+"""Previews the effect of proposed credit revisions, without booking them: which credits the daily limits
+would hold, and how much would become payable under new conditions, such as no longer needing a claim."""
 
 from __future__ import annotations
 
@@ -23,12 +23,13 @@ from shared.requests.billing.credits import NewConditions, ProposedRevisions, Re
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:
-    """The route."""
+    """Builds the route that previews which proposed credits the daily limits would hold."""
     routes = APIRouter(tags=["credits"])
 
     @routes.post("/credit-limits/preview")
     def preview(body: ProposedRevisions) -> LimitPreviewResponse:
-        """Says which of these credits would be held if they were granted now. Nothing is booked."""
+        """Shows which of the proposed credits the daily limits would hold if they were granted now. Nothing
+        is booked."""
         with read_transaction(engine) as connection:
             today = local_date(clock(), limits.zone)
             held = _find_held(connection, body.revisions, today, limits) if body.revisions else []
@@ -54,7 +55,8 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
 def _apply_conditions(
     connection: Connection, conditions: Mapping[str, NewConditions]
 ) -> Iterator[tuple[CreditBalance, CreditBalance]]:
-    """The balance of each booked credit now, and after one more revision with its new conditions."""
+    """Returns two balances for each booked credit in `conditions`: its current balance, and its balance after
+    one more revision with the new total and conditions."""
     entries = read_entries(connection, *{credit_subscription(one) for one in conditions})
     entries = [one for one in entries if one.credit in conditions]
     balances, added = compute_balances(entries), []
@@ -79,7 +81,9 @@ def _apply_conditions(
 
 
 def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
-    """By how much the payable amount rises where a claim is dropped or required, or a write-off reversed."""
+    """Returns by how much (in hundredths) a credit's payable amount rises because of new conditions. The
+    amount rises if the credit no longer needs a claim or its write-off is reversed. It falls if the credit
+    now needs a claim. Any other change returns 0."""
     reversed_write_off = (
         0 if after.forfeits or before.is_declined or after.is_unclaimed else after.written_off
     )
@@ -91,7 +95,8 @@ def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
 def _find_held(
     connection: Connection, revisions: Iterable[Revision], day: date, limits: CreditLimits
 ) -> list[str]:
-    """Checks the revisions one after the other as the ledger does, from what it has booked on `day`."""
+    """Returns the ids of the credits that the daily limits would hold if `revisions` were booked in order, on
+    top of the credits that the ledger has booked on `day`."""
     entry, check = ledger_entries.c, limit_checks.c
     sums = select(entry.credit, func.sum(entry.amount)).join_from(
         ledger_entries, limit_checks, CHECK_OF_ENTRY

@@ -26,7 +26,7 @@ QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 
 
 def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -> APIRouter:
-    """Lists the credits that need a decision by staff."""
+    """Builds the routes with which staff list and resolve held, unsettled and quarantined credits."""
     routes, last_held = APIRouter(tags=["review"]), ChangeCache[list[HeldCredit]]()  # Today asks for them
 
     @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
@@ -39,16 +39,17 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
 
     @routes.post("/releases")
     def release_several(body: ReleaseCredits) -> ReleasedResponse:
-        """Releases held credits of any subscriptions. Passes over those of which nothing, or another amount
-        than the one given, is held by now."""
+        """Releases several held credits, which may belong to different subscriptions. A credit is skipped if
+        it is no longer held, or if its held amount differs from the amount in the request."""
         amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
         released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
         return ReleasedResponse(credits=released)
 
     @routes.get("/unsettled", responses=PAGED, response_model=UnsettledResponse)
     def unsettled(page: Annotated[PageById, Query()], cut: CutPage) -> dict[str, Any]:
-        """Lists what no coming invoice settles, by subscription; held credits come first. `limit` counts
-        subscriptions."""
+        """Lists the credits that no future invoice will settle, and the invoices for billing periods after a
+        subscription's end. Held credits come first on each page. `limit` is the number of subscriptions on a
+        page."""
         with read_transaction(engine) as connection:
             every = list_unsettled(connection, page.after, credits_only=credits_only)
             next_ones = list(islice(every, page.limit + 1))

@@ -1,8 +1,9 @@
-"""Which other credits a claim counts for.
+"""Applies a customer's claim to other credits for the same period, outage or tickets.
 
-A customer asks about a period or an outage, not about an id. So a claim counts for a credit that was not
-granted yet, and for one that takes the place of the claimed one: a correction has moved the outage's start,
-a change of plan has turned months into a year, or another ticket now completes a series of late responses.
+A customer asks about a period or an outage, not about a credit's id. A claim therefore also covers a credit
+that is granted later, and a credit that replaces the claimed credit. A credit is replaced when a correction
+moves the outage's start, when a change of plan turns monthly credits into a yearly credit, or when a
+different ticket now completes a series of late responses.
 """
 
 from __future__ import annotations
@@ -25,9 +26,12 @@ from shared.terms.credit_periods import period_dates, split_credit_id
 def apply_claims(
     connection: Connection, balances: Sequence[CreditBalance], now: Instant
 ) -> list[CreditBalance]:
-    """Accepts the claims that count for those of the credits that wait for one. Returns these credits as they
-    are then. Of several balances of a credit the last one counts. The caller holds the locks of their
-    subscriptions."""
+    """Marks each unclaimed credit in `balances` as claimed if a recorded claim covers it, and returns the new
+    balances of the marked credits.
+
+    If `balances` has a credit several times, its last balance is used. The caller must hold the locks of the
+    subscriptions.
+    """
     waiting = [one for one in {one.credit: one for one in balances}.values() if one.is_unclaimed]
     if not waiting:
         return []
@@ -67,7 +71,8 @@ def _counts_for(
 
 
 def _read_outage_ends(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
-    """The latest end that any revision gives each outage, by credit."""
+    """Returns when the outage of each outage credit ended, by credit id. If the revisions of a credit name
+    different ends, the latest end is used."""
     ends = dict[str, str]()
     for credit, calculation in _read_calculations(connection, subscriptions, "outage"):
         ends[credit] = max(ends.get(credit, ""), str(calculation.get("ends_at", "")))
@@ -75,7 +80,8 @@ def _read_outage_ends(connection: Connection, subscriptions: Collection[str]) ->
 
 
 def _read_series(connection: Connection, subscriptions: Collection[str]) -> dict[str, set[str]]:
-    """The tickets that any revision counts towards each credit for repeated late responses."""
+    """Returns the late tickets behind each credit for repeated late responses, by credit id. The tickets of
+    all of the credit's revisions are included."""
     series = defaultdict[str, set[str]](set)
     for credit, calculation in _read_calculations(connection, subscriptions, "response"):
         series[credit].update(calculation.get("after", {}).get("tickets", ()))

@@ -1,4 +1,4 @@
-"""Records that a customer has asked for a credit, and lists who did."""
+"""Records and lists the claims with which customers ask for their credits."""
 
 from __future__ import annotations
 
@@ -23,8 +23,11 @@ from shared.terms.credit_periods import credit_day, period_dates
 
 
 class Claim(Struct, frozen=True):
-    """The customer asked for `credit` on the local date `asked_on`; None: today. `author` is who records
-    that, and `reason` why it is accepted even if it is late."""
+    """A customer's request for `credit`.
+
+    `asked_on` is the local date on which the customer asked, and None means today. `author` is the person who
+    records the claim. With a `reason`, the claim is accepted even after the deadline.
+    """
 
     credit: str
     author: str
@@ -34,11 +37,13 @@ class Claim(Struct, frozen=True):
 
 
 def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone: str, clock: Clock) -> bool:
-    """Lets invoices deduct a credit that had to be claimed, with all its later revisions, unless a daily
-    limit holds it. The claim for a period that has no credit yet waits for it.
+    """Records a customer's claim, so that invoices may deduct the credit and all its later revisions, unless
+    the credit is on hold. A claim for a period that has no credit yet is stored, and applies once the credit
+    is granted.
 
-    Returns False where the same key recorded the same claim before. Raises NotFound, Conflict where the key
-    was used for something else, and InvalidRequest where the claim is late, or the credit waits for none.
+    `key` is an idempotency key: the function returns False if the same claim was already recorded with it.
+    Raises NotFound for an unknown credit, and Conflict if the key was used for a different claim. Raises
+    InvalidRequest if the claim is late, or if the credit needs no claim or is claimed already.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)

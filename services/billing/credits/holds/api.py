@@ -1,4 +1,5 @@
-"""The route that declines credits which the vendor never promised. They would stay on hold for ever."""
+"""The route with which staff decline credits that the vendor never promised. Such credits would otherwise
+stay on hold for ever."""
 
 from __future__ import annotations
 
@@ -16,7 +17,8 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/declines")
     def decline(body: DeclineCredits) -> DeclinedResponse:
-        """Writes off those of the credits that are held as unpromised, and answers with their ids."""
+        """Writes off the given credits if they are on hold because the vendor never promised them, and
+        returns the ids of the credits that it wrote off."""
         return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
 
     return routes

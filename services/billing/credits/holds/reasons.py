@@ -1,7 +1,7 @@
-"""Why a credit needs a review (ADR 0012).
+"""Decides whether a person must review a credit before it is paid, and why (ADR 0012).
 
-The reason follows from the credit's last revision and from what billing knows now, so the order in which the
-topics are read makes no difference in the end.
+The reason depends only on the credit's last revision and on the data that billing has now. The final result
+is therefore the same in whatever order billing reads its topics.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from services.billing.tables import ledger_entries, releases, unconfirmed_credit
 
 
 def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
-    """The reason for each revision, or None. A total that a person has released needs no second review, nor
-    does a lower one."""
+    """Returns why each revision needs a review, or None for a revision that needs no review. Once staff have
+    released a credit, a later revision needs no review unless its total exceeds the released total."""
     terms = accepted_terms(connection)
     query = select(unconfirmed_credits).where(
         unconfirmed_credits.c.credit.in_({one.credit for one in credits})

@@ -1,4 +1,4 @@
-"""Credits that a daily limit or a review holds: lists and releases them (ADR 0012)."""
+"""Lists and releases the credits that are on hold because of a daily limit or a review (ADR 0012)."""
 
 from __future__ import annotations
 
@@ -24,10 +24,11 @@ from shared.database import Clock, insert_all, lock_name, lock_names, write_tran
 
 
 class HeldCredit(Struct, frozen=True):
-    """A credit that waits for its release; `amount` is its open amount.
+    """A credit that is on hold until staff release it. `amount` is its open amount, in hundredths.
 
-    It exceeded a daily `limit` (`because` says which one) on the date `day`, when `granted` had been granted
-    already. A credit that only waits for a `review` counts as beyond an account's limit of 0.
+    The credit exceeded the daily `limit` on the date `day`, when the amount `granted` had been granted
+    already. `because` tells whether that was the limit of the account or the limit of all accounts. A credit
+    that is held only for a `review` is reported as exceeding an account limit of 0.
     """
 
     account: str
@@ -41,7 +42,7 @@ class HeldCredit(Struct, frozen=True):
     day: date
     held_at: Instant
     entry: int
-    """The number of its ledger entry."""
+    """The sequence number of the ledger entry that caused the hold."""
     review: ReviewReason | None = None
 
 
@@ -52,8 +53,8 @@ def list_held_credits(
     subscription: str | None = None,
     among: Among = None,
 ) -> list[HeldCredit]:
-    """The first `limit` credits after the entry `after` that wait for their release, the longest held first:
-    of all subscriptions, or of one."""
+    """Returns up to `limit` held credits, oldest hold first, starting after the ledger entry number `after`.
+    `subscription` or `among` restricts the list to those subscriptions."""
     held, check = HELD_CREDITS.c, limit_checks.c
     is_of_all = check.hold_reason == "day"
     query = (
@@ -85,12 +86,14 @@ def release_credit(
     reason: str,
     clock: Clock,
 ) -> bool:
-    """Lets invoices deduct a held credit, with all revisions that are booked by now. `amount` is what the
-    `author` expects to release; None: whatever is held now.
+    """Releases a held credit, so that invoices may deduct all of its revisions that are booked by now.
 
-    It does not count towards the limits, and later revisions are checked again. Returns False where the same
-    key released the same credit before. Raises NotFound for an unknown credit, Conflict where the key was
-    used for something else, and InvalidRequest where nothing is held, or another amount than expected.
+    `amount` is the amount that `author` expects to release, and None accepts any amount. A released credit
+    does not count towards the daily limits. Its later revisions are checked against the limits again.
+
+    `key` is an idempotency key: the function returns False if the credit was already released with it. Raises
+    NotFound for an unknown credit, and Conflict if the key was used for a different request. Raises
+    InvalidRequest if the credit is not held, or if the held amount differs from `amount`.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -133,11 +136,11 @@ def release_credit(
 def release_credits(
     engine: Engine, amounts: Mapping[str, Amount], key: str, author: str, reason: str, clock: Clock
 ) -> list[str]:
-    """Releases up to MAX_IN_QUERY credits in one transaction, each like `release_credit`; `amounts` is what
-    the `author` expects of each. Returns those that it released.
+    """Releases up to MAX_IN_QUERY held credits in one transaction, and returns the ids of the released
+    credits.
 
-    It passes over a credit that is unknown, of which nothing or another amount is held, or that the same
-    `key` released before.
+    `amounts` maps each credit's id to the amount that `author` expects to release. A credit is skipped if it
+    is unknown, is not held, is held with a different amount, or was already released with the same `key`.
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
     # A key counts once in a subscription, which may have several of the credits.

@@ -1,4 +1,4 @@
-"""Holds booked credits for review, or lifts the hold, when billing learns more about them."""
+"""Puts booked credits on hold for review, or lifts their hold, when billing receives new data about them."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ log = structlog.get_logger()
 
 
 def update_reviews(connection: Connection, credits: Collection[str], clock: Clock) -> None:
-    """Decides again which of the credits with these ids need a review, and approves those that no longer do.
-    Ids that the ledger lacks are passed over. It locks their subscriptions."""
+    """Decides again whether each of the given credits needs a review, and approves the credits that no longer
+    need it. Ids that are not in the ledger are ignored. The function locks the credits' subscriptions."""
     if not credits:
         return
     c, subscriptions = ledger_entries.c, {credit_subscription(one) for one in credits}
@@ -63,7 +63,8 @@ def store_closed_months(
     credits_offset: int,
     clock: Clock = wall_clock,
 ) -> None:
-    """Stores closed months with `put_closed_months`. Their figures may hold a credit, or lift its hold."""
+    """Stores closed months with `put_closed_months`, and decides again whether their uptime credits need a
+    review. A month's unmeasured time can put its credit on hold, or lift the hold."""
     closed = list(closed)
     credits = {_credit_of(event) for event in closed if (event.longer or event).met is False}
     with write_transaction(engine) as connection:
@@ -77,7 +78,8 @@ def _credit_of(event: MonthClosed) -> str:
 
 
 def review_built_in_credits(engine: Engine, clock: Clock) -> None:
-    """Holds the credits that were booked before billing learned that the built-in terms never applied."""
+    """Puts booked credits on hold if they were granted under the built-in terms, and the vendor has since
+    declared that those terms never applied."""
     with read_transaction(engine) as connection:
         if accepted_terms(connection).is_promised(BUILT_IN_VERSION):
             return
@@ -92,7 +94,8 @@ def review_built_in_credits(engine: Engine, clock: Clock) -> None:
 
 
 def decline_credits(engine: Engine, credits: Collection[str], author: str, clock: Clock) -> list[str]:
-    """Writes off those of the credits that are held as unpromised, and returns their ids."""
+    """Writes off the given credits if they are on hold because the vendor never promised them. Returns the
+    ids of the credits that it wrote off."""
     subscriptions = {credit_subscription(one) for one in credits}
     with write_transaction(engine) as connection:
         lock_names(connection, subscriptions)

@@ -1,8 +1,8 @@
-"""Marks the credit revisions that rest on outages which only a monitor has reported, as the status service
-decides.
+"""Marks credit revisions for review if they depend on outages that only an untrusted monitor has reported.
+The status service decides which revisions depend on such outages.
 
-A revision is checked after it was read and before it is booked, so it is never approved too early. A mark is
-removed only on an answer that was asked for after the mark was read, so no stale answer lifts a hold.
+Billing checks a revision before it books the revision, so a credit is never approved too early. To remove a
+mark, billing first reads the mark and then asks the status service, so a stale response cannot lift a hold.
 """
 
 from __future__ import annotations
@@ -30,14 +30,16 @@ from shared.database.outbox_restore import advance_counter, read_counter
 from shared.web.support_client import Refusal, SupportAway, SupportClient
 
 _HAS_MONITORS = "has untrusted monitors"
-"""The counter that is 1 once the status service has said so."""
+"""The name of a database counter that is set to 1 once the status service has reported an untrusted
+monitor."""
 _TIMEOUT_S = 15.0
 _CHECK_EVERY_S, _LONGEST_PAUSE_S = 10.0, 60.0
 _NOT_READY = "status has not caught up with Kafka, or lacks its database; see its /ready"
 
 
 def mark_unchecked(connection: Connection, credits: Sequence[Credit]) -> None:
-    """Marks revisions that the status service was not asked about, if there ever was an untrusted monitor."""
+    """Marks uptime and outage revisions as unconfirmed without asking the status service. Does nothing if the
+    installation has never had an untrusted monitor."""
     if read_counter(connection, counters, _HAS_MONITORS):
         rows = [{"credit": one.credit, "revision": one.revision} for one in credits if _may_rest(one)]
         insert_missing(connection, unconfirmed_credits, rows)
@@ -48,15 +50,19 @@ def _may_rest(credit: Credit) -> bool:
 
 
 class OutageCheck:
-    """Asks the status service which credits rest on unconfirmed outages. `problem` says why credits are held
-    without its answer; it is empty if none are."""
+    """Asks the status service which credits depend on unconfirmed outages.
+
+    While credits stay on hold because the status service gives no usable response, `problem` describes the
+    failure. Otherwise `problem` is empty.
+    """
 
     def __init__(self, engine: Engine, status: SupportClient, clock: Clock) -> None:
         self._engine, self._status, self._clock = engine, status, clock
         self._has_monitors, self._is_away, self.problem = False, False, ""
 
     async def mark(self, credits: Sequence[Credit]) -> None:
-        """Marks those of the revisions that are to be held when they are booked."""
+        """Marks the revisions that the status service does not clear as unconfirmed, so that they are put on
+        hold when they are booked."""
         if credits := list(filter(_may_rest, credits)):
             # Booking must not wait for a timeout with every batch; `run` asks again.
             cleared, _ = ([], "") if self._is_away else await self.ask(credits)
@@ -64,7 +70,8 @@ class OutageCheck:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
 
     async def run(self, beat: Callable[[], None]) -> None:
-        """Lifts the holds that have lost their reason, until it is cancelled."""
+        """Runs until it is cancelled: asks the status service again about the credits that are held as
+        unconfirmed, and lifts the hold of each credit that no longer depends on an unconfirmed outage."""
         while True:
             began = time.monotonic()
             held, problem = await asyncio.to_thread(self._read_held), ""
@@ -78,8 +85,11 @@ class OutageCheck:
             await asyncio.sleep(min(_CHECK_EVERY_S + 5 * (time.monotonic() - began), _LONGEST_PAUSE_S))
 
     async def ask(self, credits: Sequence[Credit] = ()) -> tuple[list[Credit], str]:
-        """Returns the revisions that rest on no unconfirmed outage; or none, and why there is no answer.
-        Stores whether there are untrusted monitors."""
+        """Returns the revisions that depend on no unconfirmed outage, and an empty string. If the status
+        service gives no usable response, returns an empty list and an error message.
+
+        If the status service reports untrusted monitors, that fact is stored in the database.
+        """
         body = [
             {"subscription": one.subscription, "credit": one.credit, "total": one.total}
             | {"partition": one.journal.partition, "offset": one.journal.offset}

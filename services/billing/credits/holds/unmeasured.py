@@ -1,7 +1,8 @@
-"""Finds the credits that would be smaller if the unmeasured time of their period had been up.
+"""Finds the credits that would be smaller if the unmeasured time in their period counted as uptime.
 
-A credit does not say how much time was unmeasured. Its closed month does, but is published just after it.
-Until then, all of the calendar period that the credit does not account for is taken as unmeasured.
+A credit's event does not contain the unmeasured time. The `MonthClosed` event does, but it is published just
+after the credit. Until `MonthClosed` arrives, all time in the calendar period that the credit does not
+account for is assumed to be unmeasured.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from shared.terms.versions import TermsVersions
 
 
 class _Period(NamedTuple):
-    """The time of a closed period (ms). `measured_ms` is without `excluded_ms`."""
+    """The durations of a closed month, quarter or year, in milliseconds. `measured_ms` does not include
+    `excluded_ms`."""
 
     measured_ms: int
     excluded_ms: int
@@ -31,7 +33,7 @@ class _Period(NamedTuple):
 
 
 def rest_on_gaps(connection: Connection, credits: Sequence[Credit], versions: TermsVersions) -> list[bool]:
-    """Whether each of the revisions rests on unmeasured time."""
+    """Returns for each revision whether the credit would be smaller if unmeasured time counted as uptime."""
     of_periods = [one for one in credits if period_dates(one.period)]
     if not of_periods:
         return [False] * len(credits)
@@ -56,7 +58,8 @@ def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersio
 
 
 def _read_periods(connection: Connection, credits: Sequence[Credit]) -> dict[tuple[str, str], _Period]:
-    """The missed months and longer periods of the credits' subscriptions, by subscription and period."""
+    """Returns the durations of closed periods for the credits' subscriptions, by subscription and period
+    name. It reads every closed quarter and year, but only those months that missed their uptime target."""
     c, periods = closed_months.c, {}
     query = select(closed_months).where(c.subscription.in_({one.subscription for one in credits}))
     for row in connection.execute(query.where(c.met.is_(False) | ENDS_LONGER_PERIOD).order_by(c.month)):

@@ -1,4 +1,5 @@
-"""Finds the credits that rest on the built-in terms, where the vendor never promised those."""
+"""Finds the credits that were granted under Garant's built-in terms, if the vendor never promised those terms
+to its customers."""
 
 from __future__ import annotations
 
@@ -22,10 +23,12 @@ _entry = ledger_entries.c
 def rest_on_built_in_terms(
     connection: Connection, credits: Sequence[Credit], terms: TermsVersions
 ) -> list[bool]:
-    """Whether only such terms would pay each of the revisions.
+    """Returns for each revision whether it is payable only because of built-in terms that the vendor never
+    promised.
 
-    That includes a credit which they granted, and which backdated terms grant only on a condition, such as a
-    claim: the ledger keeps the better conditions of its first revision.
+    That is also true if the built-in terms first granted a credit, and backdated terms now grant it only on a
+    condition, such as a claim. The ledger would otherwise pay such a credit under the better conditions of
+    its first revision.
     """
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)
@@ -43,7 +46,8 @@ def rest_on_built_in_terms(
 
 
 def find_hidden_credits(connection: Connection, account: str) -> set[str]:
-    """The account's credits that the customer is not shown: never promised, released or deducted."""
+    """Returns the ids of the account's credits that are hidden from the customer, because the vendor never
+    promised them. A credit that staff have released, or that an invoice has deducted, is not hidden."""
     terms = accepted_terms(connection)
     if terms.is_promised(BUILT_IN_VERSION):
         return set()

@@ -8,14 +8,17 @@ from collections.abc import Iterable
 from services.billing.credits.balances import CreditBalance, is_deductible
 
 WriteOff = tuple[CreditBalance, int]
-"""A credit, and how much more of it is written off (hundredths); below zero, how much less."""
+"""A credit, and the change of its written-off amount in hundredths. A negative change reverses a
+write-off."""
 
 
 def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list[WriteOff]:
-    """What has to change. `is_over` is whether no invoice can deduct anything any more.
+    """Returns how the write-offs of one subscription's credits must change. `is_over` is true once the
+    subscription gets no further invoice.
 
-    A credit that was lowered after it had been deducted is covered first: the customer must not owe what they
-    would have had credit for, had it not been written off.
+    If a credit was lowered after an invoice had deducted it, the customer owes the difference. Forfeited
+    credits first cover that debt, and only their remainder is written off. Otherwise the customer would owe
+    money while unused credit is thrown away.
     """
     balances = list(balances)
     usable = [one for one in balances if is_deductible(one, one.account, one.currency)]
@@ -33,5 +36,6 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
 
 
 def plan_reversals(balances: Iterable[CreditBalance]) -> list[WriteOff]:
-    """The write-offs that are too high, whether the subscription is over or not."""
+    """Returns the changes that reduce write-offs which have become too high. It never adds a write-off, so it
+    is safe to call while the subscription is still running."""
     return [(balance, amount) for balance, amount in plan_write_offs(balances, is_over=True) if amount < 0]

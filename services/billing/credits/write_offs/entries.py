@@ -1,7 +1,7 @@
-"""Write-offs in the ledger.
+"""Books write-offs in the ledger.
 
-Each is a settlement that `write_offs` marks, so that every sum over the ledger counts it. None is published:
-`CreditSettled` says that the customer got the money.
+A write-off is stored as a settlement entry plus a row in the table `write_offs`, so every sum over the ledger
+includes it. Write-offs publish no event, because `CreditSettled` would mean that the customer got the money.
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from services.billing.tables import ledger_entries, write_offs
 def book_write_offs(
     connection: Connection, changes: Iterable[WriteOff], now: Instant, declined_by: str | None = None
 ) -> None:
-    """Adds a ledger entry for each change. The caller holds the lock of the subscription."""
+    """Adds a ledger entry for each new or reversed write-off in `changes`. The caller must hold the lock of
+    the subscription."""
     note = "declined: never promised" if declined_by else "forfeited at the end of the subscription"
     for balance, amount in changes:
         names = ("account", "subscription", "credit", "cause", "period", "currency")
@@ -37,7 +38,7 @@ def book_write_offs(
 
 
 def find_written_off(connection: Connection, subscriptions: Collection[str]) -> list[str]:
-    """Those of the subscriptions that ever had a write-off."""
+    """Returns the ids among `subscriptions` that have ever had a credit written off."""
     c = ledger_entries.c
     query = select(c.subscription).join_from(ledger_entries, write_offs)
     return list(connection.scalars(query.where(c.subscription.in_(subscriptions)).distinct()))
