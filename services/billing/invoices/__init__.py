@@ -1,1 +1,2 @@
-"""Invoices and credit notes: drafts, their schedule, issuing, emails, and what no invoice settles."""
+"""Drafts, schedules, issues and emails invoices and credit notes, and finds the credits that no invoice will
+settle."""

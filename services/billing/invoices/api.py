@@ -58,7 +58,8 @@ from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 
 _MAX_MONTHS_AHEAD = 24
-"""How far ahead invoices may be issued. With a typing error in the date it would be years of them."""
+"""How many months ahead invoices may be issued. Without this limit, a mistyped date could issue years of
+invoices."""
 
 
 def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
@@ -66,8 +67,8 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/subscriptions/{subscription}/next-invoice", response_model=DraftResponse | None)
     def next_invoice(subscription: AnyId) -> InvoiceDraft | None:
-        """Shows the next invoice as it would be issued now; null where no further term begins and no final
-        invoice is called for."""
+        """Shows the subscription's next invoice as it would be issued now. Returns null if no billing period
+        is left to invoice and no final invoice is needed."""
         with read_transaction(engine) as connection:
             current = read_subscription(connection, subscription)
             term = None if rules.credits_only else next_term(connection, current)
@@ -77,8 +78,8 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/invoices", responses=PAGED, response_model=list[InvoiceResponse])
     def all_invoices(page: Annotated[InvoiceQuery, Query()], cut: CutPage) -> list[Invoice]:
-        """Lists invoices by number. New ones come last, so who asks for those after the last known number
-        gets exactly what is new."""
+        """Lists invoices in the order of their numbers. New invoices come last, so a client can poll for new
+        invoices by passing the last number that it has seen as `after`."""
         with read_transaction(engine) as connection:
             if page.account is not None:
                 check_account(connection, page.account)
@@ -94,7 +95,8 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.post("/invoices")
     def issue(body: IssueInvoices) -> IssuedResponse:
-        """Issues the invoices of all terms that begin by a date, also ahead of time."""
+        """Issues the invoices of all billing periods that begin on or before the date `through`, which may be
+        in the future."""
         _check_invoiced_here(rules)
         if body.through > add_months(local_date(clock(), rules.zone), _MAX_MONTHS_AHEAD):
             raise InvalidRequest(
@@ -119,9 +121,13 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
     @routes.get("/drafts", responses=PAGED)
     def drafts(page: Annotated[DraftQuery, Query()], cut: CutPage) -> list[PendingInvoiceResponse]:
-        """Lists the next invoice of each subscription, if its term has begun or begins by `through`: as it
-        would be issued now, and what it waits for. Those whose terms begin first come first. A final invoice
-        is listed from the end of its subscription on."""
+        """Lists the next invoice of each subscription as it would be issued now, and what the invoice is
+        waiting for.
+
+        An invoice is listed once its billing period has begun, or if the period begins on or before
+        `through`. A final invoice is listed once its subscription has ended. The earliest billing periods
+        come first.
+        """
         with read_transaction(engine) as connection:
             is_kept = page.only_final and page.account is None and page.through is None  # what Today asks for
             among = read_summaries(connection, rules, clock()).with_final_invoice if is_kept else None
@@ -166,7 +172,8 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
     @routes.post("/subscriptions/{subscription}/final-invoice", response_model=InvoiceResponse)
     def issue_final(subscription: AnyId) -> Invoice:
-        """Issues the final invoice now, without waiting for the time to waive it, or for the last month."""
+        """Issues the subscription's final invoice now. It skips the days in which staff could waive the
+        invoice, and does not wait until the last month is closed."""
         _check_invoiced_here(rules)
         number = issue_final_invoice(engine, subscription, rules, clock)
         metrics.INVOICES.inc()
@@ -175,8 +182,7 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
     @routes.post("/subscriptions/{subscription}/waivers")
     def waive(subscription: AnyId, body: WaiveRise) -> WaivedResponse:
-        """Waives the price rises that a final invoice would charge. The same request again changes
-        nothing."""
+        """Waives the price rises that a final invoice would charge. Repeating the request changes nothing."""
         seen = None if body.amount is None else parse_amount(body.amount)
         waived = waive_price_rises(
             engine, subscription, body.author, body.reason, clock, seen, credits_only=rules.credits_only
@@ -185,7 +191,8 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
     @routes.get("/subscriptions/{subscription}/waivers", response_model=list[LedgerEntryResponse])
     def waivers(subscription: AnyId) -> list[LedgerEntry]:
-        """Lists what was waived of price settlements, by whom and why, oldest first."""
+        """Lists the charges for price changes that staff have waived, oldest first, each with its author and
+        reason."""
         with read_transaction(engine) as connection:
             return list_waivers(connection, subscription)
 
@@ -193,13 +200,14 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
 
 
 def document_routes(engine: Engine) -> APIRouter:
-    """Lists credit notes and shows PDFs. `customer_routes` includes these routes, under its tag."""
+    """Builds the routes that list credit notes and return PDFs. `customer_routes` includes these routes under
+    its own OpenAPI tag."""
     routes = APIRouter()
 
     @routes.get("/credit-notes", responses=PAGED, response_model=list[CreditNoteResponse])
     def credit_notes(page: Annotated[CreditNoteQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
-        """Lists credit notes by number: for voided invoices, and for what was left of credits at the end of a
-        subscription."""
+        """Lists credit notes in the order of their numbers. A credit note cancels a voided invoice, or
+        refunds the credit that was left when a subscription ended."""
         with read_transaction(engine) as connection:
             found = list_credit_notes(
                 connection, page.account, page.after, page.limit + 1, newest_first=page.newest_first
@@ -218,7 +226,7 @@ def document_routes(engine: Engine) -> APIRouter:
 
 
 def invoice_email_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """Lists the documents whose email did not arrive, and sends them again."""
+    """Builds the routes that list and resend the invoices and credit notes whose email did not arrive."""
     routes = APIRouter(tags=["invoices"])
 
     @routes.get("/undelivered-invoices", responses=PAGED, response_model=list[UndeliveredResponse])

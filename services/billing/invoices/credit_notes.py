@@ -1,7 +1,7 @@
-"""Issues credit notes: for a voided invoice that nothing replaces, and for the credit that is left when a
-subscription has ended. Paying them out is the business of whoever does the bookkeeping.
+"""Issues credit notes: for a voided invoice that is not replaced, and for the credit that is left when a
+subscription has ended. Garant does not pay credit notes out; the vendor's bookkeeping does.
 
-Without a seller's file there are none; what is left is then listed as unsettled.
+Without the seller's details, billing issues no credit notes, and lists leftover credit as unsettled.
 """
 
 from __future__ import annotations
@@ -58,9 +58,13 @@ def issue_credit_notes(
     beat: Callable[[], None] = lambda: None,
     among: Sequence[str] | None = None,
 ) -> list[str]:
-    """Issues a credit note for each subscription that has ended and whose last month is closed, if credit is
-    left and no quiet period lasts. Returns their numbers. Calls `beat` before each, for the liveness check. A
-    caller that knows which subscriptions are `is_to_refund` gives them as `among`, and saves the search."""
+    """Issues a credit note for each subscription that has ended with credit left, and returns the credit
+    notes' numbers.
+
+    A subscription is skipped until its last month is closed and its quiet period is over. `beat` is called
+    before each credit note, for the liveness check. A caller that has already found the subscriptions with
+    `is_to_refund` can pass their ids as `among`, which saves the search.
+    """
     with read_transaction(engine) as connection:
         if rules.credits_only or not has_seller(connection, rules):
             return []
@@ -84,8 +88,11 @@ def is_to_refund(unsettled: Unsettled) -> bool:
 def _list_ready(
     connection: Connection, rules: InvoicingRules, ids: Sequence[str], today: date
 ) -> Iterator[str]:
-    """Leaves out those that wait for an address or for their last month, which may take weeks, so that they
-    take no lock in each round."""
+    """Yields the ids of the subscriptions that are ready for their credit note.
+
+    A subscription is not ready while billing details are missing or its last month is not closed. That can
+    last for weeks, and filtering here avoids locking the subscription in every round.
+    """
     for page in read_subscription_pages(connection, ids):
         parties = find_parties(connection, rules, {one.payer for one in page.values()})
         for one in page.values():
@@ -143,7 +150,8 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
 def preview_credit_note(
     connection: Connection, subscription: Subscription, parties: Parties, zone: str
 ) -> Amount | None:
-    """What the credit note after the subscription's end would give back now, with VAT; None if nothing."""
+    """Returns the total, with VAT, of the credit note that the ended subscription would get now. Returns None
+    if no credit is left."""
     credits = _left_at_end(read_unsettled(connection, subscription))
     lines = list(_credit_lines(connection, subscription, credits, parties, zone))
     return round_payable(-total_with_vat(lines), subscription.started.currency) if lines else None
@@ -156,7 +164,7 @@ def _credit_lines(
     parties: Parties,
     zone: str,
 ) -> Iterator[InvoiceLine]:
-    """A line for each credit, as an invoice would deduct it."""
+    """Yields the lines for `credits` as an invoice would deduct them, which means with negative amounts."""
     rates = read_charged_rates(connection, subscription, rates_for(parties.seller, parties.customer))
     changes = _read_changes(connection, subscription)
     for credit in credits:
@@ -169,7 +177,8 @@ def _credit_lines(
 
 
 def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
-    """The open price changes, by the period that they have as credits."""
+    """Returns the subscription's open price changes, by the first date of their billing period in ISO format.
+    That key equals the `period` of the credit that `price_credit` makes of a price change."""
     changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
     return {one.term_start.isoformat(): one for one in changes}
 
@@ -177,10 +186,10 @@ def _read_changes(connection: Connection, subscription: Subscription) -> dict[st
 def credit_voided_invoice(
     connection: Connection, subscription: Subscription, document: str, today: date, now: Instant
 ) -> None:
-    """Issues the credit note for a voided invoice, whose `document` is what the customer read.
+    """Issues the credit note that cancels a voided invoice. `document` is the invoice's stored JSON.
 
-    Where the subscription has ended, an earlier credit note may have given back a part of the price. That is
-    taken off.
+    If the subscription has ended, an earlier credit note may already have refunded a price reduction. The new
+    credit note is reduced by that refund.
     """
     invoice = decode_document(document)
     prefix = invoice.number[: -len("2026-000001")]
@@ -203,7 +212,7 @@ def credit_voided_invoice(
 
 
 def _find_email(connection: Connection, account: str) -> str:
-    """Where the account's invoices go now; "" where that is not known."""
+    """Returns the email address to which the account's invoices go now, or "" if the address is unknown."""
     try:
         return read_customer(connection, account).email
     except (NotFound, ValidationError):
@@ -231,8 +240,8 @@ def list_credit_notes(
     *,
     newest_first: bool = False,
 ) -> Sequence[Row[Any]]:
-    """The first `limit` credit notes after the number `after`, of all accounts or one, by number. With
-    `newest_first` the order is the other way round."""
+    """Returns up to `limit` credit notes in the order of their numbers, starting after the number `after`.
+    `account` restricts the list to one account, and `newest_first` reverses the order."""
     c = credit_notes.c
     query = select(*(one for one in c if one.name != "document")).limit(limit)
     query = query.order_by(c.number.desc() if newest_first else c.number)

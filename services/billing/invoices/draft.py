@@ -1,8 +1,8 @@
-"""Drafts an invoice: the term's fee, price changes of earlier terms, and open credits. The total is never
-below zero.
+"""Drafts an invoice from the billing period's fee, the price changes in earlier billing periods, and the open
+credits. The total is never below zero.
 
-Amounts are hundredths, and the total is the sum of the lines and their VAT. This module reads no clock and no
-database.
+Amounts are in hundredths, and the total is the sum of the lines and their VAT. This module reads no clock and
+no database.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "roundi
 
 
 class InvoiceLine(Struct, frozen=True):
-    """A line of an invoice, for example a credit that is deducted (`amount` below zero). Amounts are without
-    VAT.
+    """A line of an invoice. `amount` is without VAT, and is negative on a line that deducts a credit.
 
-    The `period` of a price settlement is the first date of the term in which the price changed. A fee has one
-    only where the rate of VAT changes within the term: the first date of its part.
+    On a price settlement, `period` is the first date of the billing period in which the price changed. A fee
+    is split into several lines if the VAT rate changes within its billing period. Only then does a fee's line
+    have a `period`, which is the first date that the line covers.
     """
 
     kind: LineKind
@@ -43,10 +43,13 @@ class InvoiceLine(Struct, frozen=True):
 
 
 class PriceChange(Struct, frozen=True):
-    """What an invoiced term still costs (`amount` above zero) or gives back, since its price changed. The
-    other price holds from `first_day` to `end` (exclusive). Where the term's invoice `is_void`, the amount
-    undoes what was settled for it. `by_rate` says in which proportions the amount is about days that were
-    charged at each rate of VAT, as far as invoices tell."""
+    """The amount that is still to be settled because the price changed within an invoiced billing period. The
+    customer owes a positive `amount`, and is refunded a negative `amount`.
+
+    The changed price applies from `first_day` to `end` (exclusive). If the billing period's invoice
+    `is_void`, the amount reverses the earlier settlements for that period. `by_rate` has the weights by which
+    the amount is divided among VAT rates, as far as the issued invoices show those rates.
+    """
 
     term_start: date
     amount: Amount
@@ -57,12 +60,13 @@ class PriceChange(Struct, frozen=True):
 
     @property
     def is_rise(self) -> bool:
-        """Whether a final invoice charges it, if no other one follows."""
+        """Whether the customer owes more for a billing period whose invoice is still valid. If no regular
+        invoice follows, a final invoice charges such a rise."""
         return self.amount > 0 and not self.is_void
 
     def lines(self, amount: int, vat_rates: Sequence[VatRate]) -> Iterator[InvoiceLine]:
-        """A line for each rate of VAT, which together settle `amount` of it. `vat_rates` decide where
-        invoices do not tell."""
+        """Yields the invoice lines that settle `amount` of this price change, one line for each VAT rate. The
+        rates come from `by_rate` if possible, and otherwise from `vat_rates`."""
         weights = [(percent, part) for percent, part in self.by_rate if part * amount > 0] or [
             (percent, part)
             for _, _, part, percent in split_by_rate(vat_rates, amount, self.first_day, self.end)
@@ -77,7 +81,8 @@ class PriceChange(Struct, frozen=True):
 
 
 class InvoiceDraft(Struct, frozen=True):
-    """The invoice for the term from `term_start` to `term_end` (exclusive) as it would be issued now."""
+    """The invoice for the billing period from `term_start` to `term_end` (exclusive), as it would be issued
+    now."""
 
     subscription: str
     term_start: date
@@ -86,20 +91,23 @@ class InvoiceDraft(Struct, frozen=True):
     lines: tuple[InvoiceLine, ...]
     total: Amount
     carried_over: Amount
-    """Credit, and refunds after a lower price, that are left for the next invoice."""
+    """The credit, and the refunds for price reductions, that exceed this invoice and are left for the next
+    invoice."""
     held: Amount = Amount(0)
-    """Credit that is held, so that it cannot be deducted yet."""
+    """The credit that is on hold, which this invoice therefore cannot deduct."""
     forfeited: Amount = Amount(0)
-    """Credit that a final invoice leaves over, and that is written off. It is not `carried_over`."""
+    """The credit that is left after a final invoice and will be written off. It is not included in
+    `carried_over`."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
-        """The tax of each rate. Lines and tax add up to the total."""
+        """The VAT for each rate. The lines and the VAT add up to the total."""
         return sum_vat(self.lines)
 
     @property
     def is_final(self) -> bool:
-        """Whether it is a final invoice: its term is empty, and lies where the subscription ends."""
+        """Whether this is a final invoice. A final invoice has an empty billing period, which begins and ends
+        on the subscription's end date."""
         return self.term_start == self.term_end
 
 
@@ -116,14 +124,18 @@ def draft_invoice(
     zone: str = "UTC",
     charged_rates: Sequence[VatRate] = (),
 ) -> InvoiceDraft:
-    """Drafts the invoice of a term that costs `fee`. `credits` are those that may be deducted, in the order
-    in which they were booked, and `price_changes` those of earlier terms.
+    """Drafts the invoice for the billing period `term`, which costs `fee`. `credits` are the deductible
+    credits in the order in which to deduct them, and `price_changes` are the open price changes of earlier
+    billing periods.
 
-    Where a credit was lowered after it had been deducted, the difference is taken back from other open
-    credits, so the customer never pays more than the fee and the price changes. Then credits are deducted
-    until nothing is left to pay; the rest is carried over. A last line rounds the total, if
-    `round_payable` does. Each line has the VAT rate of the dates (in `zone`) that it is about: the fee one of
-    `vat_rates`, and all others one of `charged_rates`, where those are given. A final invoice has no fee.
+    If a credit was lowered after it had been deducted, the difference is taken back only as far as other open
+    credits cover it. The customer therefore never pays more than the fee and the price changes. Credits are
+    then deducted until nothing is left to pay, and any remaining credit is carried over. If `round_payable`
+    changes the total, a last line shows the rounding. A final invoice has no fee.
+
+    Each line has the VAT rate of the dates (in `zone`) that it refers to. The fee's rate comes from
+    `vat_rates`. The other lines' rates come from `charged_rates`, or from `vat_rates` if `charged_rates` is
+    empty.
     """
     lines = [
         InvoiceLine("fee", part, period=None if part == fee else first.isoformat(), vat_percent=percent)
@@ -155,7 +167,8 @@ def draft_invoice(
 
 
 def round_payable(total: int, currency: str, *, to_5_cents: bool = False) -> Amount:
-    """The nearest amount that can be paid in `currency`, such as whole yen."""
+    """Rounds `total` (in hundredths) to the nearest amount that can be paid in `currency`, such as whole
+    yen."""
     step = 100 if not has_minor_unit(currency) else 5 if to_5_cents else 1
     return Amount(round_half_up(Fraction(total, step)) * step)
 
@@ -163,8 +176,9 @@ def round_payable(total: int, currency: str, *, to_5_cents: bool = False) -> Amo
 def _settle_price_changes(
     lines: list[InvoiceLine], price_changes: Sequence[PriceChange], vat_rates: Sequence[VatRate]
 ) -> int:
-    """Adds a line for each term in which the price changed: first those that cost more, then those that give
-    something back, as far as there is something to pay. Returns what is left."""
+    """Appends the lines for `price_changes` to `lines`: first the charges, then the refunds. Refunds are
+    added only until the invoice's total reaches zero. Returns the refunds that did not fit, as a negative
+    amount."""
     left = 0
     for change in sorted(price_changes, key=lambda change: (change.amount < 0, change.term_start)):
         for line in change.lines(change.amount, vat_rates):
@@ -175,7 +189,8 @@ def _settle_price_changes(
 def _credit_line(
     balance: CreditBalance, term_start: date, vat_rates: Sequence[VatRate], zone: str
 ) -> InvoiceLine:
-    """The line that deducts the whole credit or, where less was granted than deducted, takes it back."""
+    """Returns the invoice line that deducts a credit's whole open amount. If more was deducted earlier than
+    the credit is now worth, the line takes the difference back."""
     return InvoiceLine(
         "deduction" if balance.open > 0 else "taken-back",
         Amount(-balance.open),
@@ -187,8 +202,11 @@ def _credit_line(
 
 
 def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise: date) -> str | None:
-    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month,
-    quarter or year. For any other `period` it is the rate on the date `otherwise`."""
+    """Returns the VAT rate for a credit's line on an invoice.
+
+    An outage credit gets the rate of the day on which the outage began. A credit for a month, quarter or year
+    gets the rate that applied on most of its days. Any other credit gets the rate on the date `otherwise`.
+    """
     if (dates := period_dates(period)) is None:
         return rate_on(vat_rates, credit_day(period, zone) or otherwise)
     days = Counter[str | None]()
@@ -203,8 +221,9 @@ def _add_part(
     is_allowed: Callable[[int], bool],
     later: Sequence[InvoiceLine] = (),
 ) -> int:
-    """Adds the greatest part of `line` with which the total is allowed, if `later` lines are added too.
-    Returns its amount."""
+    """Appends as much of `line` to `lines` as `is_allowed` accepts, and returns the appended amount.
+    `is_allowed` is called with the total, including VAT, that the invoice would have with that amount and the
+    `later` lines."""
     sign = -1 if line.amount < 0 else 1
 
     def is_too_much(part: int) -> bool:

@@ -1,8 +1,9 @@
 """Emails invoices and credit notes to customers.
 
-An email is queued in the transaction that issues the document. Then the support service, which sends all of
-our emails, is asked until it has it. It knows each by its number, so that nobody gets one twice.
-`undelivered.py` has those that did not arrive.
+An email is queued in the transaction that issues the document. Billing then passes the email to the support
+service, which sends all of Garant's emails, and retries until support accepts it. Support recognises a retry
+by the document's number, so no customer gets an email twice. `undelivered.py` handles the emails that did not
+arrive.
 """
 
 from __future__ import annotations
@@ -43,8 +44,12 @@ async def send_invoice_emails(
     beat: Callable[[], None],
     wait_for_emails: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(_CHECK_EVERY_S),
 ) -> None:
-    """Hands over emails, and asks what became of them, until it is cancelled or the database fails. While
-    support is away, they wait. On PostgreSQL one instance at a time does it."""
+    """Passes queued invoice emails to the support service, and polls support for bounces. Runs until it is
+    cancelled or the database fails.
+
+    While support is unreachable, the emails stay in the queue. On PostgreSQL, only one billing instance at a
+    time runs this loop.
+    """
     follow_at = 0.0
 
     async def send() -> bool:
@@ -60,8 +65,11 @@ async def send_invoice_emails(
 
 
 async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:
-    """Hands the oldest email that waits to support, or has it erased there if the customer was forgotten.
-    Returns False where there is none. Raises SupportAway."""
+    """Passes the oldest queued email to the support service. If the customer's personal data was erased
+    meanwhile, asks support to erase the customer's invoice emails instead.
+
+    Returns False if the queue is empty. Raises SupportAway if support is unreachable.
+    """
     email = await asyncio.to_thread(_write_next, engine)
     if email is None:
         return False
@@ -81,8 +89,11 @@ async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> boo
 
 
 def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
-    """The oldest email that waits; only its document if the customer was forgotten, maybe after support got
-    the email. Those whose document cannot be a PDF are passed over for good."""
+    """Builds the oldest queued email, or returns None if the queue is empty.
+
+    If the customer's personal data was erased, returns only the document, because support may already have
+    the email and must erase it. An email whose PDF cannot be rendered is marked as failed and is not retried.
+    """
     c = invoice_emails.c
     waiting = select(invoice_emails).where(c.sent_at.is_(None), c.problem.is_(None)).order_by(c.number)
     while True:
@@ -101,7 +112,11 @@ def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
 
 
 def _store_result(engine: Engine, number: str, changes: dict[str, object], is_erased: bool = False) -> None:
-    """Changes nothing if the customer was forgotten meanwhile, until support has erased the email."""
+    """Stores the result of passing an email to the support service.
+
+    If the customer's personal data was erased meanwhile, nothing is stored, so the email stays queued until
+    support has erased its copy. `is_erased` means that support has done so.
+    """
     c = invoice_emails.c
     change = update(invoice_emails).where(c.number == number).values(changes)
     with write_transaction(engine) as connection:
@@ -109,7 +124,8 @@ def _store_result(engine: Engine, number: str, changes: dict[str, object], is_er
 
 
 def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | None = None) -> InvoiceEmail:
-    """What support needs to write the email. Raises InvalidRequest where there can be no PDF."""
+    """Builds the request with which the support service emails a document, including the PDF. Raises
+    InvalidRequest if the PDF cannot be rendered."""
     locale, currency = document.locale, document.currency
     is_payable = document.kind == "invoice" and document.total > 0
     credited = -sum(line.amount for line in document.lines if line.is_credit)
@@ -129,8 +145,8 @@ def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | 
 
 
 def cancel_emails(connection: Connection, account: str) -> None:
-    """Forgets the address of the emails to a customer that are not sent yet. Support may be getting one right
-    now, so `send_next` then has them erased there."""
+    """Removes the recipient's address from the account's unsent invoice emails. The support service may be
+    receiving one of these emails at this moment, so `send_next` later asks support to erase them."""
     c = invoice_emails.c
     documents = union(
         *(select(one.c.number).where(one.c.account == account) for one in (invoices, credit_notes))
@@ -140,7 +156,7 @@ def cancel_emails(connection: Connection, account: str) -> None:
 
 
 def queue_email(connection: Connection, number: str, recipient: str, now: Instant) -> None:
-    """Queues the email with the invoice or credit note `number`; without a `recipient` it notes why there is
-    none."""
+    """Queues the email for the invoice or credit note `number`. If `recipient` is empty, records the problem
+    "no-address" and sends nothing."""
     to = {"recipient": recipient} if recipient else {"problem": "no-address"}
     connection.execute(insert(invoice_emails).values(number=number, queued_at=now, **to))

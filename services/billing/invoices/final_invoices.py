@@ -1,8 +1,8 @@
-"""Decides whether a subscription that ends gets a final invoice, and from when.
+"""Decides whether an ending subscription gets a final invoice, and when.
 
-A final invoice charges price rises that no next invoice settles. It has no fee, and its term is empty: it
-begins and ends on the date on which the subscription ends. It stays a draft for some days, so that a person
-can waive it (see `price_waivers.py`).
+A final invoice charges the price rises that are still open when no regular invoice follows. It has no fee,
+and its billing period is empty: the period begins and ends on the subscription's end date. A final invoice
+stays a draft for some days, so that staff can waive it (see `price_waivers.py`).
 """
 
 from __future__ import annotations
@@ -22,17 +22,21 @@ from services.billing.tables import invoice_lines, invoices, subscription_events
 from shared.calendar import local_date
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
-"""The condition for final invoices."""
+"""The SQL condition that an invoice is a final invoice, which has an empty billing period."""
 CHANGED_AND_CANCELLED = select_with_event(SubscriptionChanged).intersect(
     select_with_event(SubscriptionCancelled)
 )
-"""The query for the only subscriptions that can get a final invoice."""
+"""The query for the subscriptions that were both changed and cancelled. Only these subscriptions can get a
+final invoice."""
 
 
 class FinalInvoice(Struct, frozen=True):
-    """A final invoice that is to come. Unless somebody asks for it, it is not issued before the local date
-    `not_before`, and not at all where the one before it `was_voided`. `blocked_by` says what somebody must do
-    first."""
+    """A final invoice that has not been issued yet.
+
+    Billing issues it automatically from the local date `not_before` on. If an earlier final invoice
+    `was_voided`, the new invoice is issued only when staff ask for it. `blocked_by` describes what staff must
+    do before the invoice can be issued, if anything.
+    """
 
     term: Term
     not_before: date
@@ -41,8 +45,8 @@ class FinalInvoice(Struct, frozen=True):
 
 
 def read_candidates(connection: Connection, account: str | None) -> dict[str, Subscription]:
-    """The subscriptions (of `account`, if given) that were changed and cancelled. No others get a final
-    invoice, and reading all would slow down the console's first page."""
+    """Returns the subscriptions (of `account`, if given) that were both changed and cancelled. Only these can
+    get a final invoice, and reading all subscriptions would slow down the console's first page."""
     return {
         id: subscription
         for page in read_subscription_pages(connection, sorted(connection.scalars(CHANGED_AND_CANCELLED)))
@@ -54,7 +58,8 @@ def read_candidates(connection: Connection, account: str | None) -> dict[str, Su
 def find_final_invoice(
     connection: Connection, subscription: Subscription, rules: InvoicingRules
 ) -> FinalInvoice | None:
-    """The final invoice of a subscription all of whose terms are invoiced; None where it needs none."""
+    """Returns the final invoice that a subscription needs, or None if it needs no final invoice. Call this
+    only when all of the subscription's billing periods are invoiced."""
     end = subscription.ends_on
     if end is None or rules.credits_only or not subscription.changes:
         return None
@@ -83,8 +88,12 @@ def find_final_invoice(
 
 
 def _find_invoice_to_void(connection: Connection, subscription: str, end: date) -> str | None:
-    """Asks for the invoice of a term that no longer begins to be voided, if it settles a price change: that
-    changes what the final invoice charges, and often leaves nothing."""
+    """Returns a message that asks staff to void an invoice before the final invoice is issued, or None if
+    there is no such invoice.
+
+    An invoice must be voided first if it is for a billing period after the subscription's end and settles a
+    price change. Voiding it changes what the final invoice charges, and often leaves nothing to charge.
+    """
     c = invoices.c
     number = connection.execute(
         select(func.min(c.number))

@@ -1,5 +1,5 @@
-"""The hold on a subscription's terms that began before it was imported: another system has probably invoiced
-them."""
+"""Holds back the invoices for billing periods that began before their subscription was imported. Another
+billing system has probably invoiced those periods already."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)
-"""The condition for holds on which nobody has decided. A restore's hold takes the place of an import's."""
+"""The SQL condition that an import hold is still undecided: the subscription has no row in `invoice_starts`.
+A restore that holds the subscription adds such a row too, and thereby replaces the import hold."""
 _hold, _issued = import_holds.c, invoices.c
 _LAST_INVOICED = select(func.max(_issued.term_start)).where(
     _issued.subscription == _hold.subscription,
@@ -28,7 +29,8 @@ _HOLDS_AMONG = _HOLDS.where(_hold.subscription.in_(bindparam("ids", expanding=Tr
 
 
 class ImportHold(Struct, frozen=True):
-    """`last_invoiced` is the first date of the last term that it covers and that has an invoice."""
+    """The hold on the invoices for a subscription's billing periods that began on or before `imported_on`.
+    `last_invoiced` is the first date of the latest such period that Garant has invoiced, if any."""
 
     imported_on: date
     decision: str | None = None
@@ -36,7 +38,8 @@ class ImportHold(Struct, frozen=True):
     is_waiting: bool = True
 
     def covers(self, term: Term) -> bool:
-        """A term that begins on the day of the import has begun before it, at 00:00."""
+        """Whether the billing period `term` began before the import. A period that begins on the day of the
+        import is covered, because it began at 00:00."""
         return term[0] <= self.imported_on
 
     def is_released(self, term: Term) -> bool:
@@ -47,12 +50,14 @@ class ImportHold(Struct, frozen=True):
 
 
 def read_holds(connection: Connection, ids: Collection[str] | None = None) -> dict[str, ImportHold]:
-    """The holds of all subscriptions, or of those among `ids`, whether decided or not."""
+    """Returns the import holds, decided or not, by subscription id. `ids` restricts the result to those
+    subscriptions."""
     rows = connection.execute(_HOLDS if ids is None else _HOLDS_AMONG, {"ids": list(ids or ())})
     return {id: ImportHold(*values) for id, *values in rows}
 
 
 def has_waiting_terms(connection: Connection, subscription: Subscription) -> bool:
-    """Whether a person has yet to decide on some of its terms."""
+    """Whether staff still have to decide if Garant invoices the billing periods that began before the
+    subscription was imported."""
     hold = read_holds(connection, [subscription.id]).get(subscription.id)
     return hold is not None and bool(hold.waiting_terms(subscription))

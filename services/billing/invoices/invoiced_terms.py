@@ -1,7 +1,7 @@
-"""What was charged for each term of a subscription: its fee, and its rates of VAT.
+"""Reads the fee and the VAT rates that were charged for each billing period of a subscription.
 
-Credits and price changes are about days that were invoiced. They have the VAT that was charged for those
-days, wherever the customer lives by now and whatever the seller's file says today.
+A credit or a price change refers to days that were invoiced earlier. It gets the VAT rate that was charged
+for those days, even if the customer has moved or the seller's details have changed since.
 """
 
 from __future__ import annotations
@@ -34,8 +34,9 @@ _FEES_OF_ONE = _FEES.where(invoices.c.subscription == bindparam("id"))
 
 
 class InvoicedTerm(Struct, frozen=True):
-    """A term as its last invoice has it. `rates` is empty where the invoice does not tell: without a seller's
-    file it is another system that adds the VAT."""
+    """The fee and the VAT rates of a billing period, as its latest invoice charged them. `rates` is empty if
+    the invoice does not show the rates. For example, without the seller's details another system adds the
+    VAT."""
 
     term: Term
     fee: Amount
@@ -44,12 +45,14 @@ class InvoicedTerm(Struct, frozen=True):
 
 
 def read_invoiced_terms(connection: Connection, subscription: str) -> dict[date, InvoicedTerm]:
-    """The terms that have an invoice, valid or void, by their first dates and in their order."""
+    """Returns the subscription's billing periods that have an invoice, valid or void. The result is keyed by
+    each period's first date, oldest first."""
     return _to_terms(connection.execute(_FEES_OF_ONE, {"id": subscription}))
 
 
 def read_terms_of_all(connection: Connection, ids: Collection[str]) -> dict[str, dict[date, InvoicedTerm]]:
-    """`read_invoiced_terms` for a page of subscriptions; those without an invoice are left out."""
+    """Returns the result of `read_invoiced_terms` for each of a batch of subscriptions, by subscription id.
+    Subscriptions without an invoice are left out."""
     fees = _FEES.add_columns(invoices.c.subscription).where(invoices.c.subscription.in_(ids))
     return {
         id: _to_terms(rows) for id, rows in groupby(connection.execute(fees), lambda row: row.subscription)
@@ -76,8 +79,9 @@ def _to_terms(fees: Iterable[Row[Any]]) -> dict[date, InvoicedTerm]:
 def read_charged_rates(
     connection: Connection, subscription: Subscription, current: Sequence[VatRate], new: Term | None = None
 ) -> tuple[VatRate, ...]:
-    """The rate of VAT that was charged for each date. The `current` rates hold for dates that were not
-    invoiced here, and for the term that gets a `new` invoice."""
+    """Returns the VAT rates that the subscription's invoices charged, each with the date from which it
+    applies. The `current` rates are used for dates that Garant has not invoiced, and for the billing period
+    `new`, which is being invoiced now."""
     percents = {date.min: rate_on(current, date.min)} | {one.since: one.percent for one in current}
     for invoiced in read_invoiced_terms(connection, subscription.id).values():
         if not invoiced.rates or invoiced.term == new:
@@ -93,8 +97,9 @@ def read_charged_rates(
 
 
 def with_vat_number(connection: Connection, seller: Seller, draft: InvoiceDraft) -> Seller:
-    """The seller for the document of `draft`. One who is no longer registered for VAT, but gives some back,
-    must name the number under which it was charged."""
+    """Returns the seller to print on the document for `draft`. If the seller is no longer registered for VAT
+    but the draft refunds VAT, the result has the VAT number from the subscription's earlier invoices, which
+    the document must show."""
     if seller.vat_number or not draft.vat:
         return seller
     c = invoices.c

@@ -63,8 +63,8 @@ def issue_due_invoices(
     clock: Clock,
     beat: Callable[[], None],
 ) -> list[str]:
-    """Issues those of the `pending` invoices that are due. Returns their numbers. Calls `beat` before each,
-    for the liveness check."""
+    """Issues the invoices in `pending` that are due, and returns their numbers. Calls `beat` before each
+    invoice, for the liveness check."""
     now, numbers = clock(), []
     if rules.quiet_minutes:  # an invoice cannot always wait, and a credit may change during this round
         rules = structs.replace(rules, credits_unchanged_since=now - rules.quiet_minutes * MINUTE)
@@ -88,10 +88,14 @@ def issue_through(
     clock: Clock,
     is_chosen: Callable[[str], bool] = lambda _: True,
 ) -> list[str]:
-    """Issues all invoices of terms that begin by the local date `through`, also ahead of time and without
-    waiting for a month to be closed. Returns their numbers. `is_chosen` gets the id of a subscription, and
-    may exclude it. An invoice that cannot be issued yet (see `PendingInvoice.blocked_by`) holds up only those
-    of its own subscription. Final invoices are issued if the time to waive them is over by `through`."""
+    """Issues the invoices of all billing periods that begin on or before the local date `through`, and
+    returns their numbers. `through` may be in the future, and the function does not wait for any month to be
+    closed.
+
+    A subscription is skipped if `is_chosen` returns False for its id. A blocked invoice (see
+    `PendingInvoice.blocked_by`) delays only the later invoices of its own subscription. A final invoice is
+    issued if the days in which staff can waive it are over by `through`.
+    """
     with read_transaction(engine) as connection:
         subscriptions = [one.id for one, _ in list_uninvoiced_terms(connection, through)]
     numbers: list[str] = []
@@ -112,8 +116,11 @@ def issue_through(
 def issue_final_invoice(
     engine: Engine, subscription: str, rules: InvoicingRules, clock: Clock, seen: FinalInvoice | None = None
 ) -> str:
-    """Issues the final invoice of a subscription now, and returns its number. Raises NotFound, and
-    InvalidRequest where it gets none, another one than was `seen`, or something is missing."""
+    """Issues the final invoice of a subscription now, and returns its number.
+
+    Raises NotFound for an unknown subscription. Raises InvalidRequest if the subscription needs no final
+    invoice, if the invoice differs from `seen`, or if it is blocked, for example by a missing address.
+    """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
         lock_invoices(connection)
@@ -133,7 +140,8 @@ def issue_final_invoice(
 def _issue_final_if_unchanged(
     engine: Engine, pending: PendingInvoice, rules: InvoicingRules, clock: Clock
 ) -> str | None:
-    """Somebody may have waived or changed it since it was listed."""
+    """Issues a pending final invoice and returns its number. Returns None if the invoice is blocked, or if
+    staff have waived or changed it since it was listed."""
     try:
         return issue_final_invoice(engine, pending.subscription.id, rules, clock, pending.final)
     except InvalidRequest as problem:
@@ -144,8 +152,8 @@ def _issue_final_if_unchanged(
 def _issue_next(
     engine: Engine, subscription: str, through: date, rules: InvoicingRules, clock: Clock
 ) -> str | None:
-    """Issues the invoice of the subscription's next term, if it begins by `through` and nothing is missing.
-    Returns its number."""
+    """Issues the invoice for the subscription's next billing period, and returns its number. Returns None if
+    no period to invoice begins on or before `through`, or if the invoice is blocked."""
     try:
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
@@ -170,7 +178,9 @@ def issue_term(
     clock: Clock,
     replaced: Invoice | None = None,
 ) -> str:
-    """Issues the invoice of `term` under the caller's locks. Returns its number. Raises InvoiceBlocked."""
+    """Issues the invoice for the billing period `term`, and returns its number. The caller must hold the
+    subscription's lock and `lock_invoices`. Raises InvoiceBlocked if, for example, the customer's address is
+    missing."""
     if not rules.is_issuer_fixed and with_chosen_issuer(connection, rules).credits_only:
         raise InvoiceBlocked("another system issues the invoices; see `garant seller issuer`")
     today = local_date(clock(), rules.zone)
@@ -183,7 +193,8 @@ def issue_term(
 
 
 def _name_subscription(connection: Connection, subscription: Subscription, day: date) -> str:
-    """The subscription's name in letters that the font has; "" where it has only its id."""
+    """Returns the subscription's name for an invoice, in letters that the font has. Returns "" if the
+    subscription has no name other than its id."""
     brand, id = BRANDS.read(connection), subscription.id
     name = name_subscriptions({id: subscription.plan_on(day)}, brand.product or brand.company)[id]
     return "" if name == id else transliterate(name)
@@ -198,7 +209,7 @@ def issue_for_parties(
     clock: Clock,
     replaced: Invoice | None = None,
 ) -> str:
-    """Like `issue_term`, for a caller that has found the `parties`."""
+    """Like `issue_term`, for a caller that has already looked up the seller and the customer (`parties`)."""
     draft = preview_for_parties(connection, subscription, term, parties, rules, replaced)
     if (
         replaced
@@ -254,7 +265,8 @@ def issue_for_parties(
 
 
 def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: Instant) -> None:
-    """Stores the lines of an invoice, and what they use of each credit."""
+    """Stores the lines of an invoice, and adds a ledger entry for each line that deducts a credit or takes it
+    back."""
     balances = {one.credit: one for one in compute_balances(read_entries(connection, draft.subscription))}
     for place, line in enumerate(draft.lines, start=1):
         connection.execute(insert(invoice_lines), {"number": number, "line": place, **structs.asdict(line)})
@@ -268,13 +280,16 @@ def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: 
 def void_invoice(
     engine: Engine, number: str, reason: str, rules: InvoicingRules, clock: Clock, *, replace: bool = False
 ) -> str | None:
-    """Voids an invoice, so that the credits that it used are open again. Does nothing where it is void
-    already.
+    """Voids an invoice, so that the credits that it deducted are open again. An invoice that is void already
+    is not voided a second time.
 
-    The customer gets a credit note, if the invoice could be paid as it was. With `replace` it invoices the
-    term again instead, unless that was done before, and returns the new invoice's number. That has the price
-    settlements of the voided one, and the credits that are open now. Raises NotFound, and InvalidRequest
-    where there is nothing to replace: the term no longer begins, or a final invoice is no longer called for.
+    Without `replace`, the customer gets a credit note if the invoice has a PDF, and the result is None. With
+    `replace`, the billing period is invoiced again, unless the invoice has a replacement already, and the
+    result is the replacement's number. The replacement settles the same price changes as the voided invoice,
+    and deducts the credits that are open now.
+
+    Raises NotFound for an unknown invoice. Raises InvalidRequest if no replacement is possible: the
+    subscription now ends before the billing period, or a final invoice is no longer needed.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, read_invoice(connection, number).subscription)
@@ -308,7 +323,7 @@ def void_invoice(
 
 
 def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Undoes what the invoice `number` used of credits."""
+    """Reverses the deductions of the invoice `number` in the ledger, so that its credits are open again."""
     for entry in read_entries(connection, subscription):
         if entry.kind == "deduction" and entry.invoice == number:
             undone = {"invoice": number, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
@@ -317,7 +332,8 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
 
 
 def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Undoes what the invoice `number` used of credits, where a restore or a person has booked that."""
+    """Reverses the deductions of the invoice `number` that the ledger has as settlements. A deduction is
+    booked as a settlement, by a restore or by staff, when the database has lost its invoice."""
     entries = [one for one in read_entries(connection, subscription) if one.document == number]
     for credit, entry in {one.credit: one for one in entries}.items():
         if used := sum(one.amount for one in entries if one.credit == credit):

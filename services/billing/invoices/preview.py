@@ -27,10 +27,11 @@ def preview_invoice(
     rules: InvoicingRules,
     replaced: Invoice | None = None,
 ) -> InvoiceDraft:
-    """The invoice of `term` as it would be issued now, in the place of `replaced` if that is given.
+    """Returns the invoice for the billing period `term` as it would be issued now. `replaced` is the voided
+    invoice that the new invoice replaces, if any.
 
-    The fee is the price on the term's first date; the next invoice settles price changes inside the term. A
-    term that has begun is invoiced whole.
+    The fee is the price on the period's first date, and the next invoice settles any price change within the
+    period. A billing period that has begun is invoiced in full.
     """
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     return preview_for_parties(connection, subscription, term, parties, rules, replaced)
@@ -44,7 +45,8 @@ def preview_for_parties(
     rules: InvoicingRules,
     replaced: Invoice | None = None,
 ) -> InvoiceDraft:
-    """Like `preview_invoice`, for a caller that has found the `parties`."""
+    """Like `preview_invoice`, for a caller that has already looked up the seller and the customer
+    (`parties`)."""
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
     promised = (one for one in balances if one.review != "unpromised")  # the invoice names what is held
@@ -78,7 +80,8 @@ def draft_for_parties(
     changes: Sequence[PriceChange] = (),
     charged: Sequence[VatRate] = (),
 ) -> InvoiceDraft:
-    """The invoice of `term` with the VAT and rounding that these `parties` have. Reads nothing."""
+    """Drafts the invoice for the billing period `term`, with the VAT rates and the rounding that apply to
+    this seller and customer (`parties`). The function does not read the database."""
     currency = subscription.started.currency
     is_swiss = isinstance(parties, Parties) and parties.seller.has_swiss_vat
     return draft_invoice(
@@ -98,7 +101,8 @@ def draft_for_parties(
 def _choose_price_changes(
     changes: Sequence[PriceChange], term: Term, replaced: Invoice | None
 ) -> list[PriceChange]:
-    """Those of the open `changes` that the invoice of `term` settles."""
+    """Returns the open price `changes` that belong on the invoice for the billing period `term`. A
+    replacement settles only the changes that were on the `replaced` invoice."""
     if replaced is not None:
         periods = {line.period for line in replaced.lines if line.kind == "price-settlement"}
         changes = [one for one in changes if one.term_start.isoformat() in periods]
@@ -109,8 +113,8 @@ def _choose_price_changes(
 
 
 def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
-    """Those of the subscription's open credits that its next invoice may deduct or take back. Those that
-    would be forfeited come first."""
+    """Returns the open credits that the subscription's next invoice may deduct or take back. Credits that
+    would be forfeited at the subscription's end come first, so that they are used first."""
     # An invoice after a write-off shows that it came too early.
     whole = (structs.replace(one, written_off=Amount(0)) for one in balances)
     deductible = [one for one in whole if one.open and is_deductible(one, *subscription.payer)]

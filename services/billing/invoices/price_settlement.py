@@ -1,7 +1,8 @@
-"""Settles price changes inside terms that are invoiced already.
+"""Settles price changes within billing periods that are invoiced already.
 
-A term is invoiced at the price of its first day. Where the price changes later in the term, the next invoice
-has a line for the difference, counted by the day. Where none follows, a rise goes on a final invoice.
+A billing period is invoiced at the price of its first day. If the price changes later in the period, the next
+invoice has a line for the difference, prorated by the day. If no regular invoice follows, a price rise is
+charged on a final invoice.
 """
 
 from __future__ import annotations
@@ -24,9 +25,10 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
 
 CREDIT_NOTE = "credit note "
-"""How the note of a ledger entry begins that a credit note made."""
+"""The prefix of the `note` of a ledger entry that was booked for a credit note."""
 NOT_OWED = "refund not owed: "
-"""How it begins where a lower price is not refunded. Nothing was paid, so nothing is ever charged back."""
+"""The prefix of the `note` of a ledger entry which records that a price reduction is not refunded. No money
+was paid for such an entry, so it is never charged back."""
 
 # Every draft runs this, and building a statement takes longer than running it.
 _SETTLEMENTS = (
@@ -39,7 +41,8 @@ _SETTLEMENTS_OF_ONE = _SETTLEMENTS.where(invoices.c.subscription == bindparam("i
 
 
 class _Settled:
-    """What was settled of one term so far: `amount` was charged (above zero) or given back."""
+    """The totals that were settled so far for the price changes in one billing period. `amount` is positive
+    if the customer was charged, and negative if the customer was refunded."""
 
     def __init__(self) -> None:
         self.amount, self.waived, self.by_rate = 0, 0, Counter[str | None]()
@@ -47,8 +50,12 @@ class _Settled:
 
 
 def is_waiver(entry: LedgerEntry) -> bool:
-    """Whether the entry gives up something that a price settlement would charge. Only a credit note that
-    takes off a refund, and the document of another billing system, charge through the ledger."""
+    """Whether a ledger entry waives a charge for a price change.
+
+    A positive entry for a price change is a waiver, except in two cases where the customer really was
+    charged: a credit note subtracted an earlier refund, or another billing system's document charged the
+    amount.
+    """
     is_charged = entry.document is not None or (entry.note or "").startswith(CREDIT_NOTE)
     return entry.cause == PRICE and entry.amount > 0 and not is_charged
 
@@ -56,10 +63,11 @@ def is_waiver(entry: LedgerEntry) -> bool:
 def read_price_changes(
     connection: Connection, subscription: Subscription, entries: Iterable[LedgerEntry]
 ) -> list[PriceChange]:
-    """What is still to be charged (above zero) or given back for price changes inside invoiced terms, by the
-    first date of each term. `entries` are the subscription's ledger entries.
+    """Returns the price changes in invoiced billing periods that are not fully settled, oldest period first.
+    `entries` are the subscription's ledger entries.
 
-    What was charged or given back for a term whose invoice was voided is undone.
+    If a billing period's invoice was voided, the period's price change reverses everything that was charged
+    or refunded for earlier price changes in that period.
     """
     terms = read_invoiced_terms(connection, subscription.id)
     return _open_changes(subscription, terms, _read_settled(connection, subscription.id, entries))
@@ -68,7 +76,7 @@ def read_price_changes(
 def read_changes_of_all(
     connection: Connection, page: Mapping[str, Subscription]
 ) -> dict[str, list[PriceChange]]:
-    """`read_price_changes` for a page of subscriptions."""
+    """Returns the result of `read_price_changes` for each of a batch of subscriptions, by subscription id."""
     if not page:
         return {}
     terms, lines = read_terms_of_all(connection, page), defaultdict[str, list[Row[Any]]](list)
@@ -95,7 +103,9 @@ def _open_changes(
 
 
 def _has_one_price(subscription: Subscription, invoiced: InvoicedTerm) -> bool:
-    """Whether the term certainly costs its fee, as nearly all do. That saves the sums of fractions."""
+    """Whether the price equalled the invoiced fee throughout the billing period, with no change in between.
+    This quick check is true for nearly all periods, and saves the slower calculation of
+    `price_difference`."""
     start, end = invoiced.term
     is_changed = any(start < one.effective_on < end for one in subscription.changes)
     return not is_changed and subscription.price_on(start) == invoiced.fee
@@ -104,8 +114,11 @@ def _has_one_price(subscription: Subscription, invoiced: InvoicedTerm) -> bool:
 def read_fee(
     connection: Connection, subscription: Subscription, term: Term, entries: Iterable[LedgerEntry]
 ) -> Amount:
-    """What the invoice of `term` charges: the price on its first date. A replacement keeps the voided
-    invoice's fee once a difference to that fee was settled or waived, or the difference would count twice."""
+    """Returns the fee for the billing period `term`, which is normally the price on its first date.
+
+    A replacement invoice keeps the voided invoice's fee if a difference from that fee was already settled or
+    waived. Otherwise the difference would be counted twice.
+    """
     settled = _read_settled(connection, subscription.id, entries)[term[0]]
     if (settled.amount or settled.waived or settled.not_owed) and (
         voided := read_invoiced_terms(connection, subscription.id).get(term[0])
@@ -162,7 +175,8 @@ def _open_change(
 
 
 def _difference_by_rate(subscription: Subscription, invoiced: InvoicedTerm) -> Counter[str | None]:
-    """The term's `price_difference`, divided among the rates of VAT at which its days were charged."""
+    """Returns the billing period's `price_difference`, divided among the VAT rates at which its days were
+    charged."""
     parts, before = Counter[str | None](), 0
     ends = [*(rate.since for rate in invoiced.rates[1:]), invoiced.term[1]]
     for rate, end in zip(invoiced.rates, ends, strict=False):
@@ -173,7 +187,8 @@ def _difference_by_rate(subscription: Subscription, invoiced: InvoicedTerm) -> C
 
 
 def _changed_days(subscription: Subscription, term: Term, fee: int) -> tuple[date, date]:
-    """From when on the price in the term is not the invoiced `fee`, and the first date after that."""
+    """Returns the first date in the billing period on which the price differs from the invoiced `fee`, and
+    the date on which the period or the subscription ends, whichever comes first."""
     start, end = term[0], _last_charged(subscription, term)
     days = sorted(
         {start, *(one.effective_on for one in subscription.changes if start <= one.effective_on < end)}
@@ -182,28 +197,30 @@ def _changed_days(subscription: Subscription, term: Term, fee: int) -> tuple[dat
 
 
 def _last_charged(subscription: Subscription, term: Term) -> date:
-    """The end of the term, or of the subscription where that comes first: a term that has begun is not
-    refunded."""
+    """Returns the date (exclusive) up to which price changes count in a billing period: the period's end, or
+    the subscription's end if that is earlier. The days after a subscription's end are not refunded."""
     return term[1] if subscription.ends_on is None else min(term[1], subscription.ends_on)
 
 
 def price_difference(subscription: Subscription, term: Term, fee: Amount, until: date = date.max) -> Amount:
-    """How much more the `term` costs than its invoiced `fee` (below zero where the price fell).
+    """Returns how much more the billing period `term` costs than its invoiced `fee`. The result is negative
+    if the price fell.
 
-    That is the sum of (price on the day - fee) / days of the term, over the term's days before `until`. Days
-    after the end of the subscription do not count, since a term that has begun is not refunded.
+    Each day before `until` adds (price on that day - fee) / number of days in the period. Days after the
+    subscription's end add nothing, because a billing period that has begun is not refunded.
     """
     return round_half_up(sum(_differences(subscription, term, fee, until), Fraction()))
 
 
 def _rise(subscription: Subscription, invoiced: InvoicedTerm) -> Amount:
-    """The term's `price_difference` without the days on which the price was lower."""
+    """Returns the billing period's `price_difference`, counting only the days on which the price was above
+    the invoiced fee."""
     differences = _differences(subscription, invoiced.term, invoiced.fee, date.max)
     return round_half_up(sum((one for one in differences if one > 0), Fraction()))
 
 
 def _differences(subscription: Subscription, term: Term, fee: Amount, until: date) -> Iterator[Fraction]:
-    """The exact difference to `fee` for each run of days at one price."""
+    """Yields the unrounded, prorated difference from `fee` for each run of days that have the same price."""
     start, term_end = term
     end = min(until, _last_charged(subscription, term))
     changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
@@ -212,8 +229,8 @@ def _differences(subscription: Subscription, term: Term, fee: Amount, until: dat
 
 
 def price_credit(subscription: Subscription, change: PriceChange) -> CreditBalance:
-    """An open price change in the form of a credit, so that a refund (above zero) can be paid out when no
-    invoice follows."""
+    """Represents an open price change as a credit, so that it can be settled like a credit when no invoice
+    follows. A refund becomes a positive credit, and a price rise a negative credit."""
     started = subscription.started
     return CreditBalance(
         account=started.account,

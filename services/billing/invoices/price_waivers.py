@@ -25,12 +25,13 @@ def waive_price_rises(
     *,
     credits_only: bool = False,
 ) -> Amount:
-    """Waives the rises that no next invoice settles, so that no final invoice is issued. Returns their sum in
-    hundredths without VAT; 0 where they were waived before. With `credits_only` another system issues the
-    invoices, so no next one comes from here.
+    """Waives a subscription's open price rises, so that it gets no final invoice. Returns the waived sum in
+    hundredths without VAT, or 0 if the rises were waived before.
 
-    Raises NotFound, Conflict where the sum is not the one that the caller has `seen`, and InvalidRequest
-    where a next invoice comes or there is nothing to waive.
+    Raises NotFound for an unknown subscription, and Conflict if the sum differs from the amount that the
+    caller has `seen`. Raises InvalidRequest if there is nothing to waive, or if a regular invoice is still to
+    come. With `credits_only`, another system issues the invoices, so no regular invoice is to come from
+    Garant.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -64,6 +65,7 @@ def waive_price_rises(
 
 
 def list_waivers(connection: Connection, subscription: str) -> list[LedgerEntry]:
-    """What was waived of a subscription's price settlements, oldest first. Raises NotFound."""
+    """Returns the ledger entries that waive charges for a subscription's price changes, oldest first. Raises
+    NotFound for an unknown subscription."""
     read_subscription(connection, subscription)
     return [entry for entry in read_entries(connection, subscription) if is_waiver(entry)]

@@ -1,11 +1,15 @@
 """Decides which invoices are due.
 
-A term's invoice is issued when the months before the term are closed and their credits are booked. Until then
-it is a draft. Where that takes longer than `issue_after_hours` after the term began, it is issued without
-them. More than two terms of a subscription at once need approval, because then a clock is wrong, or another
-system invoiced the customer before. A final invoice waits for the subscription's last month, and for the days
-in which it can be waived. Terms that began before their subscription was imported are left out until a
-person has decided on them (see `waiting_terms.py`). Every invoice waits for a quiet period, too.
+- The invoice for a billing period is a draft until the months before the period are closed and their credits
+  are booked. If that has not happened `issue_after_hours` after the period began, the invoice is issued
+  without those credits.
+- If more than two billing periods of a subscription are due at once, staff must approve the invoices. Such a
+  backlog suggests that a clock is wrong, or that another system has invoiced the customer already.
+- A final invoice waits until the subscription's last month is closed, and until the days in which staff can
+  waive it are over.
+- Billing periods that began before their subscription was imported are not invoiced until staff have decided
+  on them (see `waiting_terms.py`).
+- Every invoice also waits for the subscription's quiet period (see `credits/quiet_period.py`).
 """
 
 from __future__ import annotations
@@ -54,7 +58,8 @@ from shared.calendar import day_start, local_date, next_month
 
 MAX_TERMS_AT_ONCE = 2
 HELD = "it was restored from Kafka: say from when it is invoiced, with `garant subscription invoice-from`"
-"""Why a subscription in `find_held_subscriptions` gets no invoice."""
+"""The message that tells staff why a subscription that was restored from Kafka gets no invoice yet (see
+`find_held_subscriptions`)."""
 
 _cancelled_terms = (
     select(invoices.c.subscription, invoices.c.term_start)
@@ -62,8 +67,8 @@ _cancelled_terms = (
     .join(voids)
     .where(voids.c.after_end, REPLACED_BY.is_(None))
 )
-"""The terms whose last invoice was voided because the subscription was to end before them. Where it runs on
-after all, they are invoiced again."""
+"""The query for billing periods whose last invoice was voided because the subscription was cancelled before
+they began. If the subscription continues after all, these periods are invoiced again."""
 _TERM_QUERIES = (
     select(invoices.c.subscription, func.max(invoices.c.term_start))
     .where(~IS_FINAL)
@@ -71,7 +76,8 @@ _TERM_QUERIES = (
     select(invoice_starts.c.subscription, invoice_starts.c.invoice_from).order_by(invoice_starts.c.sequence),
     _cancelled_terms,
 )
-"""For each subscription its last invoiced term, from when it is invoiced, and its cancelled terms."""
+"""Three queries that return, for each subscription: the start of its last invoiced billing period, the date
+from which Garant invoices it, and its billing periods in `_cancelled_terms`."""
 _TERM_QUERIES_AMONG = tuple(
     one.where(one.selected_columns.subscription.in_(bindparam("ids", expanding=True)))
     for one in _TERM_QUERIES
@@ -82,11 +88,13 @@ _Uninvoiced = tuple[Subscription, list[Term], FinalInvoice | None]
 
 
 class PendingInvoice(Struct, frozen=True):
-    """The invoice of a term that has begun and is not invoiced yet, or the `final` invoice of a subscription.
+    """A subscription's next invoice, which is not issued yet. It is either for a billing period, or it is the
+    subscription's `final` invoice.
 
-    `uninvoiced_terms` is how many such terms the subscription has. `waits_for_month` is the first date of the
-    month that is not closed yet, if any, and `issue_at` is when the invoice is issued without it.
-    `blocked_by` says what somebody must complete first, such as the customer's address.
+    `uninvoiced_terms` is the number of the subscription's billing periods that have begun and have no
+    invoice. `waits_for_month` is the first date of a month that must be closed first, if any. At `issue_at`
+    the invoice stops waiting for that month. `blocked_by` describes what staff must complete first, such as
+    the customer's address.
     """
 
     subscription: Subscription
@@ -97,15 +105,21 @@ class PendingInvoice(Struct, frozen=True):
     blocked_by: str | None = None
     final: FinalInvoice | None = None
     not_before: Instant | None = None
-    """Until when a final invoice waits in any case."""
+    """The earliest time at which a final invoice is issued automatically. None for a regular invoice."""
     released_terms: int = 0
-    """How many of the `uninvoiced_terms` a person has released after an import."""
+    """How many of the uninvoiced billing periods staff have already approved for invoicing after an
+    import."""
     quiet_period: QuietPeriod | None = None
 
     @property
     def quiet_until(self) -> Instant | None:
-        """Until when it waits for further changes. They do not make a term's invoice late; one that was late
-        before they began waits for all of them, so that it can deduct their credits."""
+        """Until when the invoice waits for the subscription's quiet period, or None if there is no quiet
+        period.
+
+        A quiet period does not delay a regular invoice beyond `issue_at`. The exception is an invoice that
+        was already late when the quiet period began: like a final invoice, it waits until the quiet period
+        ends, so that it can deduct the changed credits.
+        """
         if (quiet := self.quiet_period) is None:
             return None
         is_limited = self.final is None and quiet.began_at <= self.issue_at
@@ -113,13 +127,13 @@ class PendingInvoice(Struct, frozen=True):
 
     @property
     def place(self) -> str:
-        """Its place in the list of pending invoices."""
+        """The invoice's sort key and paging cursor in the list of pending invoices, like "2026-11-01/S-1"."""
         return _place(self.subscription, self.term)
 
     @property
     def needs_approval(self) -> bool:
-        """Whether somebody must approve it: too many terms are due at once, or it would bring back a final
-        invoice that somebody has voided."""
+        """Whether staff must approve the invoice: either too many billing periods are due at once, or it is a
+        final invoice and staff have voided an earlier final invoice."""
         is_too_many = self.uninvoiced_terms - self.released_terms > MAX_TERMS_AT_ONCE
         return is_too_many or (self.final is not None and self.final.was_voided)
 
@@ -143,10 +157,13 @@ def list_pending_invoices(
     only_final: bool = False,
     among: Sequence[str] | None = None,
 ) -> list[PendingInvoice]:
-    """The next invoice of each subscription that has a term which begins by `through` (by default today) and
-    is not invoiced, or that ends by then and gets a final invoice; only those of `account`, if given. Returns
-    the first `limit` after the place `after`; those whose terms begin first come first. A caller that knows
-    the subscriptions gives them as `among`, and saves the search."""
+    """Returns the next invoice of each subscription that is to be invoiced by the date `through` (by default
+    today). That includes the final invoices of subscriptions that end by that date.
+
+    The earliest billing periods come first. The result has up to `limit` invoices, and starts after the
+    cursor `after` (see `PendingInvoice.place`). `account` restricts it to one account. A caller that already
+    has the subscriptions' ids can pass them as `among`, which saves the search.
+    """
     if rules.credits_only:
         return []
     today = local_date(now, rules.zone)
@@ -176,7 +193,8 @@ def scan_pending_invoices(
     through: date | None = None,
     among: Among = None,
 ) -> Iterator[PendingInvoice]:
-    """All of `list_pending_invoices`, in no particular order, with only a page of them in memory."""
+    """Yields the same invoices as `list_pending_invoices`, in no particular order. Only one batch of them is
+    in memory at a time."""
     if rules.credits_only:
         return
     today, held = local_date(now, rules.zone), find_held_subscriptions(connection)
@@ -188,8 +206,9 @@ def scan_pending_invoices(
 def find_pending_places(
     connection: Connection, rules: InvoicingRules, today: date, among: Among = None
 ) -> dict[str, str]:
-    """The `PendingInvoice.place` of each subscription that has one. Who they are does not depend on the time
-    of day, on closed months, the seller or the customers' details."""
+    """Returns the `PendingInvoice.place` of each subscription that has a pending invoice, by subscription id.
+    The result does not depend on the time of day, on closed months, or on the details of the seller and the
+    customers."""
     if rules.credits_only:
         return {}
     pages = _read_maybe_uninvoiced(connection, today, None, among)
@@ -267,8 +286,8 @@ def _place_of(uninvoiced: _Uninvoiced) -> str:
 def list_uninvoiced_terms(
     connection: Connection, through: date, account: str | None = None
 ) -> Iterator[tuple[Subscription, list[Term]]]:
-    """Each subscription (of `account`, if given) that has terms which begin by `through` and are not
-    invoiced, with these terms, oldest first."""
+    """Yields each subscription (of `account`, if given) together with its uninvoiced billing periods that
+    begin on or before `through`, oldest first. Subscriptions without such periods are left out."""
     pages = _read_maybe_uninvoiced(connection, through, account)
     return ((one, terms) for one, terms in _list_terms(connection, through, pages) if terms)
 
@@ -276,9 +295,12 @@ def list_uninvoiced_terms(
 def _read_maybe_uninvoiced(
     connection: Connection, through: date, account: str | None, among: Among = None
 ) -> _Pages:
-    """The subscriptions `among` some, or of `account`, or else all but those that certainly have nothing to
-    invoice by `through`. Whatever makes `_uninvoiced_terms` yield a term before the last invoiced one must be
-    here."""
+    """Returns, in batches, the subscriptions that may need an invoice by `through`. With `among` or
+    `account`, it returns those subscriptions without further filtering.
+
+    The SQL filter here must never miss a subscription. If you make `_uninvoiced_terms` yield a billing period
+    before the last invoiced period in a new case, add a query for that case here.
+    """
     if among is not None:
         return read_subscription_pages(connection, among)
     if account is not None:
@@ -305,8 +327,9 @@ def _read_maybe_uninvoiced(
 def _list_terms(
     connection: Connection, through: date, pages: _Pages
 ) -> Iterator[tuple[Subscription, list[Term]]]:
-    """Like `list_uninvoiced_terms`, and with no terms each subscription that ends by `through` and is
-    invoiced to its end."""
+    """Yields each subscription with its uninvoiced billing periods that begin on or before `through`. A
+    subscription that ends by `through` and is fully invoiced is yielded with an empty list, because it may
+    still need a final invoice."""
     for chosen in pages:
         for id, terms in read_uninvoiced_terms(connection, chosen).items():
             subscription = chosen[id]
@@ -318,7 +341,8 @@ def _list_terms(
 def read_uninvoiced_terms(
     connection: Connection, chosen: Mapping[str, Subscription]
 ) -> dict[str, Iterator[Term]]:
-    """The terms of each subscription that are to be invoiced, oldest first; endless where it has no end."""
+    """Returns an iterator over each subscription's uninvoiced billing periods, oldest first. The iterator is
+    infinite if the subscription has no end date."""
     ids = list(chosen) if len(chosen) <= MAX_IN_QUERY else None
     last_invoiced, invoice_from, cancelled_terms = (
         connection.execute(one, {"ids": ids}).all()
@@ -336,7 +360,8 @@ def read_uninvoiced_terms(
 
 
 def next_term(connection: Connection, subscription: Subscription) -> Term | None:
-    """The oldest term that is not invoiced; None where the subscription ends before it."""
+    """Returns the subscription's oldest billing period that is still to be invoiced, or None if no period is
+    left to invoice before the subscription ends."""
     return next(read_uninvoiced_terms(connection, {subscription.id: subscription})[subscription.id], None)
 
 
@@ -359,15 +384,16 @@ def _uninvoiced_terms(
 
 
 def is_last_month_closed(connection: Connection, subscription: Subscription, today: date = date.max) -> bool:
-    """Whether every month of a subscription that has an end is closed and its credits are booked. Where its
-    last month has no promise of uptime, it must have ended by `today`."""
+    """Whether the subscription has an end date, and all of its months are closed and their credits are
+    booked. If the terms promise no uptime for its last month, the subscription must also have ended by
+    `today`."""
     return bool(list_fully_closed(connection, [subscription], today))
 
 
 def list_fully_closed(
     connection: Connection, some: Collection[Subscription], today: date = date.max
 ) -> list[Subscription]:
-    """Those of a page of subscriptions for which `is_last_month_closed`."""
+    """Returns the subscriptions in the batch `some` for which `is_last_month_closed` is true."""
     ended = [(one, (one.ends_on, one.ends_on)) for one in some if one.ends_on]
     awaited, versions = find_awaited_months(connection, ended), accepted_terms(connection)
     return [one for one, _ in ended if one.id not in awaited and not waits_for_its_end(one, today, versions)]

@@ -1,4 +1,5 @@
-"""What billing would issue if a seller were stored now. Nothing is stored."""
+"""Previews how many invoices and credit notes billing would issue if the given seller's details were saved
+now. Nothing is stored."""
 
 from __future__ import annotations
 
@@ -23,8 +24,12 @@ from shared.calendar import local_date
 
 
 class SellerPreview(Struct, frozen=True):
-    """How many `invoices` and `credit_notes` follow without anybody's doing, and how many `emails` with them.
-    Invoices that wait for a month to be closed are among them. `blocked` subscriptions still get none."""
+    """How many `invoices`, `credit_notes` and `emails` billing would issue automatically once the seller's
+    details are saved.
+
+    `invoices` includes the invoices that still wait for a month to be closed. `blocked` is the number of
+    subscriptions that would still get no invoice, for example because an address is missing.
+    """
 
     invoices: int
     credit_notes: int
@@ -36,7 +41,8 @@ class SellerPreview(Struct, frozen=True):
 def preview_seller(
     connection: Connection, rules: InvoicingRules, seller: Seller, now: Instant
 ) -> SellerPreview:
-    """Counts the documents of billing periods that have begun."""
+    """Counts the invoices, credit notes and emails that billing would issue if `seller` were saved now. Only
+    billing periods that have begun are counted."""
     if rules.credits_only:
         return SellerPreview(0, 0, 0, 0)
     rules = structs.replace(rules, proposed_seller=seller)

@@ -1,5 +1,5 @@
-"""Settles a credit or a price change without an invoice from here: by hand, or with the document of
-another billing system."""
+"""Settles a credit or a price change without an invoice from Garant: by hand, or through an invoice or credit
+note of another billing system."""
 
 from __future__ import annotations
 
@@ -35,15 +35,19 @@ def settle_credit(
     *,
     document: str | None = None,
 ) -> bool:
-    """Records that a credit was settled by hand: `amount` was paid out (above zero) or is waived (below).
+    """Records that `amount` of a credit was settled without an invoice from Garant.
 
-    `document` is the number of another billing system's invoice or credit note that deducted the amount or,
-    below zero, that no longer counts. A refund after a lower price can be settled like a credit, and a rise
-    like one below zero, which `document` then has charged. What was written off can be settled all the same.
-    Returns False where the same was settled before.
-    Raises NotFound for an unknown credit, Conflict where the key was used for something else or the
-    document's deduction is booked under another key, and InvalidRequest for more than is open, or than a
-    document can have deducted.
+    Without `document`, a positive amount was paid out, and a negative amount is a debt of the customer that
+    is waived. `document` is the number of another billing system's invoice or credit note. A positive amount
+    was then deducted on that document, and a negative amount reverses such a deduction.
+
+    A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
+    and `document` is then the invoice that charged it. A credit that was written off can still be settled.
+
+    `key` is an idempotency key: the function returns False if the same settlement was recorded before. Raises
+    NotFound for an unknown credit. Raises Conflict if the key was used for a different request, or if the
+    document's deduction is booked under another key. Raises InvalidRequest if the amount is more than is
+    open, or more than the document can have deducted.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -111,8 +115,11 @@ def settle_credit(
 
 
 def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:
-    """Whether a restore has booked the line of an invoice that `key` names, like "2026-000123/1". With
-    release 0.1.0 a person had to settle those."""
+    """Whether a restore has already booked this deduction from an invoice that the database had lost. `key`
+    names the invoice and its line, like "2026-000123/1".
+
+    In release 0.1.0 staff had to settle such lines by hand. This check keeps them from being booked twice.
+    """
     c = ledger_entries.c
     same = c.subscription == balance.subscription, c.credit == balance.credit, c.amount == -amount
     restored = c.document == key.partition("/")[0], c.settlement_key.startswith(RESTORED)
@@ -122,10 +129,11 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _is_deducted(
     connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str
 ) -> bool:
-    """Whether the ledger has this deduction by `document` already, from somebody who did not know its `key`.
-    Raises Conflict where the caller has chosen a second key for it.
+    """Whether the ledger already has this deduction by `document` under a different key, because staff or a
+    restore booked it without knowing `key`.
 
-    A document may well deduct the same amount twice under two references, which are two lines.
+    Deductions with different transfer references count separately, because a document may deduct the same
+    amount on two lines. Raises Conflict if the caller has merely chosen a second key for a booked deduction.
     """
     c = ledger_entries.c
     of_document = c.subscription == balance.subscription, c.credit == balance.credit, c.document == document
@@ -148,9 +156,13 @@ def _is_deducted(
 
 
 def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerEntry], document: str) -> None:
-    """Raises InvalidRequest for an amount that `document` cannot have deducted. It may be more than is open
-    now, because the credit may have been lowered since, but not more than was open at any time since the
-    customer last got something of it. Below zero it is at most what the document deducted."""
+    """Raises InvalidRequest if another billing system's `document` cannot have deducted `amount` of the
+    credit.
+
+    The amount may exceed what is open now, because the credit may have been lowered after the document was
+    issued. It must not exceed the highest open amount since the credit was last deducted or paid out. A
+    negative amount reverses a deduction, and must not exceed what the document deducted.
+    """
     entries = [one for one in ledger if one.credit == balance.credit]
     deducted = -sum(one.amount for one in entries if one.document == document)
     highest = max((one.total or 0 for one in entries), default=0)
@@ -166,8 +178,11 @@ def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerE
 
 
 def _most_open(entries: list[LedgerEntry]) -> int:
-    """The most that was open of a credit since the customer last got something of it. An offset or a
-    write-off gives the customer nothing, and may come after the other system has written its line."""
+    """Returns the highest open amount that a credit has had since it was last deducted or paid out.
+
+    Write-offs, and offsets against other credits, do not count as payouts. They give the customer nothing,
+    and may be booked after another billing system has already put the credit on its invoice.
+    """
     open_amount = most = 0
     for entry in (one for one in entries if one.kind != "write-off"):
         open_amount += entry.amount
@@ -177,7 +192,8 @@ def _most_open(entries: list[LedgerEntry]) -> int:
 
 
 def _close_transfer(connection: Connection, reference: str, document: str, now: Instant) -> None:
-    """Notes that another billing system has done what it was to do under `reference`."""
+    """Marks the transfer `reference` to another billing system as completed by `document`, so that it is not
+    retried."""
     c = credit_transfers.c
     connection.execute(
         update(credit_transfers)

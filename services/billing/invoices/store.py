@@ -1,4 +1,4 @@
-"""Reads the invoices that were issued, and gives numbers to new ones."""
+"""Reads issued invoices, and assigns the numbers of new invoices and credit notes."""
 
 from __future__ import annotations
 
@@ -29,27 +29,28 @@ from shared.database import lock_name, next_number
 
 
 class Invoice(InvoiceDraft, frozen=True, kw_only=True):
-    """An invoice as it was issued; `voided_at` and `void_reason` are None where it is valid."""
+    """An invoice as it was issued. `voided_at` and `void_reason` are None unless the invoice was voided."""
 
     number: str
     account: str
     issued_on: date
     issued_at: Instant
     due_on: date | None
-    """None where there was no seller's file, so that the invoice cannot be paid as it is."""
+    """The date on which payment is due. None if the invoice was issued without the seller's details, in which
+    case it has no PDF and cannot be paid as it is."""
     language: str
     author: str | None
-    """The staff id of whoever had it issued; None where nobody had to."""
+    """The staff id of the person who had the invoice issued. None if billing issued it automatically."""
     voided_at: Instant | None
     void_reason: str | None
     voided_by: str | None
     replaced_by: str | None
     """The number of the invoice that replaces this one."""
     credit_note: str | None
-    """The number of the credit note that the customer got because it was voided."""
+    """The number of the credit note that cancels this invoice, if the invoice was voided."""
     emailed_at: Instant | None
     email_problem: str | None
-    """Why the customer got no email with it."""
+    """Why the invoice's email did not reach the customer, such as "bounced". None if no problem is known."""
 
     @property
     def has_pdf(self) -> bool:
@@ -71,8 +72,12 @@ REPLACED_BY = (
     .correlate(invoices, voids)
     .scalar_subquery()
 )
-"""The number of the invoice that replaces a voided one, where `invoices` are joined with `voids`. It need not
-be the next edition: a final invoice shares its editions with the term that would begin on its date."""
+"""A subquery for the number of the invoice that replaces a voided invoice. The outer query must join
+`invoices` with `voids`.
+
+The replacement is not always the next `edition`, because a final invoice and a billing period that begins on
+the same date share one series of editions.
+"""
 _LINES = (
     select(invoice_lines.c.number, *(invoice_lines.c[name] for name in InvoiceLine.__struct_fields__))
     .where(invoice_lines.c.number.in_(bindparam("numbers", expanding=True)))
@@ -97,26 +102,30 @@ _invoices = (
 
 
 def lock_invoices(connection: Connection) -> None:
-    """Makes whoever else issues or voids an invoice wait until this transaction ends.
+    """Makes every other transaction that issues or voids an invoice wait until this transaction ends. Take
+    this lock after the subscription's lock.
 
-    Both take numbers for documents and for events, but not in the same order: without this lock, which comes
-    after that of the subscription, each could wait for the other for ever.
+    Issuing and voiding both lock the counter for document numbers and the counter for events, but in
+    different orders. Without this lock they could deadlock.
     """
     lock_name(connection, "\0invoices")  # no subscription's id holds this character
 
 
 def next_invoice_number(connection: Connection, today: date, prefix: str = "") -> str:
-    """The next number of the one series that invoices and credit notes have in a year."""
+    """Allocates the next document number, like "2026-000123". Invoices and credit notes share one series of
+    numbers for each year."""
     return f"{prefix}{today.year}-{next_number(connection, f'invoices/{today.year}'):06d}"
 
 
 def encode_with_brand(connection: Connection, document: InvoiceDocument) -> str:
-    """A new document as it is stored. It keeps today's logo and colour for ever."""
+    """Encodes a new document as JSON for storage, with the current version of the logo and colour. The
+    document keeps that version even if the brand changes later."""
     return encode_document(replace(document, brand_version=BRANDS.current_version(connection)))
 
 
 def read_document(connection: Connection, number: str) -> InvoiceDocument:
-    """What the customer reads on an invoice or credit note. Raises NotFound."""
+    """Returns the stored content of the invoice or credit note `number`, with its logo and colour. Raises
+    NotFound if the number is unknown, or if the invoice was issued without the seller's details."""
     for table in (invoices, credit_notes):
         row = connection.execute(select(table.c.document).where(table.c.number == number)).one_or_none()
         if row is not None and row.document is not None:
@@ -149,9 +158,11 @@ def list_invoices(
     after: str = "",
     limit: int | None = None,
 ) -> list[Invoice]:
-    """The first `limit` invoices after the number `after` that meet all conditions, in the order of their
-    numbers. A new invoice comes after all others. With `newest_first` the order is the other way round.
-    `search` is a part of the number, account, subscription or customer's name."""
+    """Returns up to `limit` invoices that match all given filters, in the order of their numbers, starting
+    after the number `after`. New invoices come last, unless `newest_first` reverses the order.
+
+    `search` matches a part of the invoice's number, account, subscription or customer's name.
+    """
     c = invoices.c
     query = _invoices.order_by(c.number.desc() if newest_first else c.number).limit(limit)
     if after:
@@ -173,7 +184,8 @@ def list_invoices(
 def list_invoices_after_end(
     connection: Connection, subscriptions: dict[str, Subscription]
 ) -> dict[str, list[Invoice]]:
-    """For each subscription, the valid invoices of terms that no longer begin since it was cancelled."""
+    """Returns, by subscription id, the valid invoices for billing periods that begin on or after the
+    subscription's end date. Such invoices were issued before the subscription was cancelled."""
     ends = {id: one.ends_on for id, one in subscriptions.items() if one.ends_on is not None}
     late: dict[str, list[Invoice]] = defaultdict(list)
     if ends:

@@ -1,7 +1,7 @@
-"""Invoices and credit notes whose email did not arrive, and sending them again.
+"""Tracks the invoices and credit notes whose email did not arrive, and resends them.
 
-Support learns of a bounce or a final refusal, maybe days after it got the email. Billing asks for all such
-emails each time, so that neither a pause nor a restore makes it miss one.
+The support service may receive a bounce or a permanent rejection days after it accepted an email. Billing
+fetches the full list of failed emails on every poll, so it misses no failure after downtime or a restore.
 """
 
 from __future__ import annotations
@@ -26,18 +26,22 @@ from shared.web.support_client import Refusal, SupportAway, SupportClient
 log = structlog.get_logger()
 
 _PROBLEMS = {"bounced": "bounced", "refused": "undeliverable", "cancelled": "cancelled"}
-"""The problem of an email, by its state in support's outbox."""
+"""Maps an email's state in the support service's outbox to the `problem` that billing stores for the
+email."""
 _PAGE = 1_000
 
 _email = invoice_emails.c
 _HAS_FAILED = _email.problem != literal_column("'no-address'")
-"""The condition of the index that leads past all other emails."""
+"""The SQL condition of the partial index on failed emails. A query includes this condition so that the
+database can use the index and skip all other emails."""
 _is_reported = _HAS_FAILED & _email.problem.in_(_PROBLEMS.values())
 _is_with_support = _email.sent_at.is_not(None) | _is_reported
 
 
 async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock) -> None:
-    """Notes which emails did not arrive, and which of those support has sent again. Raises SupportAway."""
+    """Asks the support service which invoice emails did not arrive, and stores the problem of each. The
+    problem is cleared if support has since sent the email again. Raises SupportAway if support is
+    unreachable."""
     reported = await asyncio.to_thread(_list_reported, engine)
     if reported is None:
         return
@@ -55,8 +59,12 @@ async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock
 
 
 def _list_reported(engine: Engine) -> dict[tuple[str, int | None], str] | None:
-    """The problems that support has reported, by number and `resent_at`; None where it never got an email, so
-    that an installation without it is left in peace."""
+    """Returns the stored delivery problems that the support service has reported, by document number and
+    `resent_at`.
+
+    Returns None if billing has never passed an email to support. The caller then does not contact support,
+    which some installations do not run.
+    """
     with read_transaction(engine) as connection:
         if connection.execute(select(_email.number).where(_is_with_support).limit(1)).first() is None:
             return None
@@ -92,8 +100,9 @@ def _store_deliveries(engine: Engine, deliveries: Sequence[InvoiceEmailDelivery]
 
 
 def list_undelivered(connection: Connection, after: str = "", limit: int | None = None) -> Sequence[Row[Any]]:
-    """The first `limit` valid invoices and credit notes after the number `after` whose email bounced or was
-    refused. Each stays until it is sent again, or staff give its email up."""
+    """Returns up to `limit` valid invoices and credit notes whose email bounced or was refused, starting
+    after the number `after`. A document stays in the list until its email is sent again or staff cancel the
+    email."""
     documents = union_all(
         *(
             select(
@@ -112,10 +121,12 @@ def list_undelivered(connection: Connection, after: str = "", limit: int | None 
 
 
 def resend_document(engine: Engine, number: str, clock: Clock) -> str:
-    """Queues the email with an invoice or credit note again, to the address that the customer has now, and
-    returns that address. An email that still waits here is not doubled.
+    """Queues the email for an invoice or credit note again, and returns the recipient, which is the
+    customer's current address. If an email to that address is still queued, no second email is added.
 
-    Raises NotFound, Conflict, and InvalidRequest for a void invoice or a customer without an address.
+    Raises NotFound if the document or its email does not exist, and Conflict if an email to a different
+    address is still queued. Raises InvalidRequest if the invoice is void or the customer has no email
+    address.
     """
     with write_transaction(engine) as connection:
         account = read_document(connection, number).account

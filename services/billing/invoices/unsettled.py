@@ -1,4 +1,5 @@
-"""Finds the credits and invoices that no coming invoice settles."""
+"""Finds the credits that no future invoice will settle, and the invoices for billing periods after a
+subscription's end."""
 
 from __future__ import annotations
 
@@ -32,8 +33,9 @@ from services.billing.tables import MAX_IN_QUERY, Among, invoices
 
 
 class Unsettled(Struct, frozen=True):
-    """What somebody must settle for one subscription: credits that are left over, and invoices of terms that
-    no longer begin since it was cancelled, which are to be voided."""
+    """The items of one subscription that regular invoicing will not settle. `credits` are credits that no
+    future invoice will deduct or take back. `invoices_after_end` are invoices for billing periods after the
+    subscription's end, which staff should void."""
 
     subscription: str
     credits: list[UnsettledCredit]
@@ -43,8 +45,12 @@ class Unsettled(Struct, frozen=True):
 def list_unsettled(
     connection: Connection, after: str = "", *, credits_only: bool = False, among: Among = None
 ) -> Iterator[Unsettled]:
-    """Each subscription after `after` that has something to settle, in the order of their ids, also those
-    that were never started but have credits. With `credits_only` another system issues the invoices."""
+    """Yields the unsettled credits and invoices of each subscription that has any, in the order of the ids,
+    starting after the id `after`.
+
+    Subscriptions that have credits but were never started are included. `credits_only` means that another
+    system issues the invoices.
+    """
     open_credits = list_open_credits(connection, among)
     with_credit = {one.subscription for one in open_credits}
     candidates = _find_candidates(connection, open_credits, credits_only) if among is None else among
@@ -68,8 +74,8 @@ def list_unsettled(
 def _find_candidates(
     connection: Connection, credits: Sequence[Row[str, str, str, bool]], credits_only: bool
 ) -> set[str]:
-    """The subscriptions that may have something to settle. The others run on, and their next invoice can
-    deduct all their open `credits`."""
+    """Returns the ids of the subscriptions that may have unsettled credits or invoices. Every other
+    subscription is still running, and its next invoice can deduct all of its open `credits`."""
     ids = {*connection.scalars(select_with_event(SubscriptionCancelled))}
     ids.update(connection.scalars(select(HELD_CREDITS.c.subscription)))
     if credits_only:
@@ -86,7 +92,8 @@ def _find_candidates(
 
 
 def _find_ended(connection: Connection, some: Mapping[str, Subscription], credits_only: bool) -> set[str]:
-    """Those of a page of subscriptions that get no invoice for a further term."""
+    """Returns the ids of the subscriptions in the batch `some` that have an end date and no billing period
+    left to invoice. They may still get a final invoice."""
     ending = {id: one for id, one in some.items() if one.ends_on is not None}
     if not ending:
         return set()
@@ -97,14 +104,15 @@ def _find_ended(connection: Connection, some: Mapping[str, Subscription], credit
 
 
 def find_fully_invoiced(connection: Connection, some: Mapping[str, Subscription]) -> set[str]:
-    """Those of a page of subscriptions that get no further invoice from here, not even a final one."""
+    """Returns the ids of the subscriptions in the batch `some` that get no further invoice from Garant, not
+    even a final invoice."""
     ended = _find_ended(connection, some, credits_only=False)
     changes = read_changes_of_all(connection, {id: some[id] for id in ended})
     return {id for id in ended if not any(one.is_rise for one in changes.get(id, []))}
 
 
 def read_unsettled(connection: Connection, subscription: Subscription) -> list[UnsettledCredit]:
-    """The credits of one subscription that no coming invoice settles."""
+    """Returns the open credits of one subscription that no future invoice will settle."""
     ledger = read_entries(connection, subscription.id)
     ended = bool(_find_ended(connection, {subscription.id: subscription}, credits_only=False))
     changes = read_price_changes(connection, subscription, ledger) if ended else []

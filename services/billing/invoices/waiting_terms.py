@@ -1,6 +1,8 @@
-"""Lists the terms that wait after an import, and records what a person decides on them.
+"""Lists the billing periods that began before their subscription was imported, and records whether staff want
+Garant to invoice them.
 
-Either decision sets the subscription's `invoice_from`: to its start, or to the day after the import.
+Both decisions set the subscription's `invoice_from`. "released" sets it to the subscription's start, and
+"invoiced-elsewhere" sets it to the day after the import.
 """
 
 from __future__ import annotations
@@ -29,7 +31,8 @@ Decision = Literal["released", "invoiced-elsewhere"]
 
 
 class WaitingTerms(Struct, frozen=True):
-    """The terms of a subscription that wait, oldest first."""
+    """A subscription's billing periods that began before its import, oldest first. They are not invoiced
+    until staff have decided on them."""
 
     subscription: Subscription
     imported_on: date
@@ -39,7 +42,8 @@ class WaitingTerms(Struct, frozen=True):
 def list_waiting_terms(
     connection: Connection, after: str = "", account: str | None = None, among: Among = None
 ) -> Iterator[WaitingTerms]:
-    """Each subscription after the id `after` that has waiting terms, by id."""
+    """Yields each subscription whose billing periods from before its import still wait for a decision by
+    staff. The subscriptions come in the order of their ids, starting after the id `after`."""
     c = import_holds.c
     query = select(c.subscription).where(IS_WAITING, c.subscription > after).order_by(c.subscription)
     query = query.where(is_among(c.subscription, among))
@@ -62,7 +66,8 @@ def _read_waiting(connection: Connection, ids: Sequence[str]) -> list[WaitingTer
 def sum_waiting(
     connection: Connection, waiting: Sequence[WaitingTerms], rules: InvoicingRules
 ) -> list[Amount]:
-    """What the invoices of each would come to, see `sum_fees`."""
+    """Returns for each subscription in `waiting` the total that Garant would invoice for its waiting billing
+    periods (see `sum_fees`)."""
     parties = find_parties(connection, rules, {one.subscription.payer for one in waiting})
     return [
         sum_fees(one.subscription, one.terms, parties.get(one.subscription.payer), rules) for one in waiting
@@ -75,7 +80,8 @@ def sum_fees(
     parties: Parties | InvoiceBlocked | None,
     rules: InvoicingRules,
 ) -> Amount:
-    """The sum of the invoices of `terms`, with VAT and before credits and price settlements."""
+    """Returns the sum of the invoices for the billing periods `terms`, with VAT, but without credits and
+    price settlements."""
     rates = rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else ()
     # Years of monthly terms have few different totals, so one term stands for all that are alike.
     alike, examples = Counter[object](), dict[object, tuple[Term, Amount]]()
@@ -96,8 +102,12 @@ def sum_fees(
 def decide_waiting_terms(
     engine: Engine, decision: Decision, subscription: str | None, clock: Clock, seen: int | None = None
 ) -> list[WaitingTerms]:
-    """Decides on the waiting terms of a subscription, or of all, and returns them. Raises NotFound, and
-    Conflict where their number is not the one that the person has `seen`."""
+    """Records whether Garant invoices the billing periods from before an import, and returns the periods that
+    the decision covers. If `subscription` is None, the decision applies to all subscriptions.
+
+    Raises NotFound for an unknown subscription, and Conflict if the number of waiting periods differs from
+    the number that staff have `seen`.
+    """
     with read_transaction(engine) as connection:
         if subscription is None:
             waiting = list(list_waiting_terms(connection))

@@ -1,5 +1,5 @@
-"""Writes off what is left of forfeited credits once no invoice can deduct it, and reverses that where one can
-after all."""
+"""Writes off the unused part of credits that are forfeited at a subscription's end, once no further invoice
+can deduct them. The write-off is reversed if the subscription gets another invoice after all."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ log = structlog.get_logger()
 def list_to_write_off(
     connection: Connection, rules: InvoicingRules, today: date, among: Among = None
 ) -> list[str]:
-    """The subscriptions of which too little or too much is written off."""
+    """Returns the ids of the subscriptions that need a credit written off, or a write-off reversed."""
     c = ledger_entries.c
     forfeiting = select(credit_conditions.c.entry).where(credit_conditions.c.forfeits)
     owners = select(c.subscription).where(c.sequence.in_(forfeiting), is_among(c.subscription, among))
@@ -47,8 +47,8 @@ def write_off_credits(
     clock: Clock,
     beat: Callable[[], None] = lambda: None,
 ) -> None:
-    """Brings the write-offs of the subscriptions up to date. Calls `beat` before each, for the liveness
-    check."""
+    """Books the write-offs, and the reversals of write-offs, that are due for the subscriptions. Calls `beat`
+    before each subscription, for the liveness check."""
     for subscription in subscriptions:
         beat()
         with write_transaction(engine) as connection:

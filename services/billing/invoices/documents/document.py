@@ -1,6 +1,6 @@
-"""What a customer reads on an invoice or credit note, with all its texts and amounts. It is stored when the
-document is issued, so that the document never changes, whatever becomes of addresses or translations.
-"""
+"""Builds the content of an invoice or credit note, with all the texts and amounts that the customer reads.
+The content is stored when the document is issued, so later changes to addresses or translations never change
+the document."""
 
 from __future__ import annotations
 
@@ -45,7 +45,8 @@ class DocumentParty(Struct, frozen=True):
 
 
 class DocumentLine(Struct, frozen=True):
-    """A line with its `detail` below it; `amount` is without VAT."""
+    """A line of an invoice or credit note. `detail` is printed below `text`, and `amount` is in hundredths,
+    without VAT."""
 
     text: str
     detail: str
@@ -56,18 +57,21 @@ class DocumentLine(Struct, frozen=True):
 
 @decoded_in_threads
 class InvoiceDocument(Struct, frozen=True):
-    """An invoice or credit note. Amounts are hundredths; those of a credit note are above zero where the
-    customer gets something.
+    """An invoice or credit note. Amounts are in hundredths. On a credit note, a positive amount is money that
+    the customer gets.
 
-    `first_day` and `last_day` are the period of supply: the term, or else the days that the lines are about.
-    `payment_account` is the seller's IBAN, if it has one, and `of_invoice` the voided invoice that a credit
-    note is for. A final invoice (`is_final`) has no term.
+    `first_day` and `last_day` are the period of supply. That is the billing period, or the days that the
+    lines refer to if there is no billing period, as on a final invoice (`is_final`). `payment_account` is the
+    seller's IBAN, if the seller has one. `of_invoice` is the voided invoice that a credit note cancels.
 
-    A document is printed by the rules of its `version`. In version 1 an English one has "VAT" after a Swiss
-    VAT number, and any amount has a QR-bill. Before version 3 the XML has VAT numbers as they were entered.
-    Before version 4 the paper, the envelope's window and addresses without a state are Swiss everywhere,
-    an American seller has British dates, only a term is a period of supply, and the total and rates of VAT
-    are written as in Switzerland.
+    An issued document must never change, so it is always printed by the rules of its `version`:
+
+    - In version 1, an English document has "VAT" after a Swiss VAT number, and the QR-bill has no maximum
+      amount.
+    - Before version 3, the XML has VAT numbers exactly as they were entered.
+    - Before version 4, every seller gets the Swiss paper size, envelope window, format of addresses without a
+      state, and format of the total and VAT rates. An American seller gets British dates. Only a billing
+      period is printed as a period of supply.
     """
 
     kind: Literal["invoice", "credit-note"]
@@ -93,16 +97,19 @@ class InvoiceDocument(Struct, frozen=True):
     version: int = 1
     has_minor_unit: bool = True
     is_reverse_charge: bool = False
-    """Whether the customer owes the VAT on the lines that have none."""
+    """Whether reverse charge applies: the customer, not the seller, owes the tax office the VAT on the lines
+    that charge no VAT."""
     has_swiss_vat: bool = True
     legal_notice: str = ""
     brand_version: int = 0
     brand: Brand | None = None
-    """The logo and colour of that version. They are stored once, and `read_document` fills them in."""
+    """The logo and colour that belong to `brand_version`. They are not stored with each document:
+    `read_document` fills them in."""
     tax_number: str | UnsetType = UNSET
     payment_instructions: str | UnsetType = UNSET
     no_tax_reason: str | UnsetType = UNSET
-    """Why the seller charges no tax; "" if it gives no reason, and unset if it does charge tax."""
+    """The seller's reason for charging no tax. It is "" if the seller gives no reason, and unset if the
+    seller does charge tax."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -116,7 +123,8 @@ class InvoiceDocument(Struct, frozen=True):
 
     @property
     def locale(self) -> Locale:
-        """The document's language, with the dates and amounts of the seller's country."""
+        """The locale in which the document is printed: its language, with the date and number formats of the
+        seller's country."""
         is_american = self.version >= 4 and self.seller.address.country == "US"
         return invoice_locale(self.language, self.has_swiss_vat, is_american)
 
@@ -127,20 +135,23 @@ def encode_document(document: InvoiceDocument) -> str:
 
 
 def decode_document(text: str) -> InvoiceDocument:
-    """The document in JSON."""
+    """Parses a document from the JSON that `encode_document` wrote."""
     return json.decode(text, type=InvoiceDocument)
 
 
 @cache
 def invoice_locale(language: Language, has_swiss_vat: bool = True, is_american: bool = False) -> Locale:
-    """The language of invoices, with their texts."""
+    """Returns the locale for invoices in `language`, with the translated invoice texts. Some texts differ for
+    a seller who is not under Swiss VAT."""
     texts = read_translations("services.billing.invoices.documents", "locales", language)
     texts = texts if has_swiss_vat else texts | texts["outside_switzerland"]
     return Locale(language, texts, has_swiss_vat, is_american)
 
 
 def choose_language(customer: Customer, subscription_language: str) -> Language:
-    """The language of the customer's invoices; English where the subscription's is not translated."""
+    """Returns the language of a customer's invoices: the customer's own language if it is set, or else the
+    subscription's language. English is used if invoices are not translated into the subscription's
+    language."""
     of_subscription: Language = next((one for one in LANGUAGES if one == subscription_language), "en")
     return customer.language or of_subscription
 
@@ -158,8 +169,8 @@ def write_invoice(
     replaces: str | None = None,
     subscription_name: str = "",
 ) -> InvoiceDocument:
-    """The invoice for a draft. `credits` has the last revision of each credit on it, by id, from
-    `read_quoted_credits`. Raises ValueError where the seller has no account for the currency."""
+    """Builds the invoice document for a draft. `credits` is the result of `read_quoted_credits` for the
+    credits on the draft. Raises ValueError if the seller has no bank account for the currency."""
     locale = invoice_locale(language, seller.has_swiss_vat, seller.country == "US")
     payment_account = seller.account_for(draft.currency)
     lines = describe_lines(draft, locale, credits, zone, subscription_name, account)
@@ -216,8 +227,12 @@ def write_invoice(
 
 
 def _find_settled_days(draft: InvoiceDraft, zone: str) -> tuple[date, date]:
-    """The first date that the lines of a draft without a term are about, and the date after the last. They
-    end with the subscription at the latest, unless all of them lie after its end."""
+    """Returns the period of supply for a draft that has no billing period, such as a final invoice.
+
+    The result is the first date that the draft's lines refer to, and the date after the last such date. The
+    period is cut off at the subscription's end. If all the dates lie after that end, the period is only the
+    first date.
+    """
     spans = []
     for line in draft.lines:
         if line.kind == "price-settlement" and line.period:
@@ -231,7 +246,8 @@ def _find_settled_days(draft: InvoiceDraft, zone: str) -> tuple[date, date]:
 def _vat_notes(
     lines: Sequence[DocumentLine], locale: Locale, is_reverse_charge: bool, no_tax_reason: str | UnsetType
 ) -> Iterator[str]:
-    """The notes that say why lines have no VAT, and who owes it."""
+    """Yields the printed notes that explain why some lines have no VAT, and whether the customer owes that
+    VAT."""
     percents = {line.vat_percent for line in lines}
     if no_tax_reason is not UNSET:
         yield from [no_tax_reason] if no_tax_reason and None in percents else []
@@ -244,14 +260,15 @@ def _vat_notes(
 
 
 def credit_what_is_left(invoice: InvoiceDocument) -> InvoiceDocument:
-    """The credit note for what is left when a subscription has ended; `invoice` would deduct it."""
+    """Builds the credit note for the credit that is left when a subscription has ended. `invoice` is an
+    unissued invoice that deducts this credit, and the credit note gets its lines with the signs reversed."""
     lines = tuple(structs.replace(line, amount=-line.amount) for line in invoice.lines)
     note = _credit_note(invoice, invoice.issued_on, "note_credit_left")
     return _with_lines(note, lines)
 
 
 def cancel_invoice(invoice: InvoiceDocument, number: str, issued_on: date) -> InvoiceDocument:
-    """The credit note over all of a voided invoice."""
+    """Builds the credit note that cancels the whole of a voided invoice."""
     note = _credit_note(invoice, issued_on, "note_credit_voided")
     return structs.replace(note, number=number, of_invoice=invoice.number)
 
@@ -259,8 +276,11 @@ def cancel_invoice(invoice: InvoiceDocument, number: str, issued_on: date) -> In
 def take_off_refund(
     note: InvoiceDocument, term_start: date, amount: int, taxed_like: TaxedLine | None = None
 ) -> InvoiceDocument:
-    """The credit note for a voided invoice, less what the customer got before because the price had fallen
-    in a term. That has the VAT of the note's first line, unless it is `taxed_like` another one."""
+    """Returns the credit note `note` with an extra line that subtracts an earlier refund of `amount`.
+
+    The refund was for a price reduction in the billing period that begins on `term_start`. The new line has
+    the VAT rate of `taxed_like`, or by default the rate of the credit note's first line.
+    """
     locale = note.locale
     detail = locale.text("line_price_detail", day=locale.day(term_start))
     refund = DocumentLine(
@@ -313,7 +333,7 @@ def is_customer_number(account: str, name: str) -> bool:
 
 
 def money(locale: Locale, amount: int, currency: str) -> str:
-    """ "CHF 1’234.50"."""
+    """Formats an amount in hundredths with its currency, for example as "CHF 1’234.50"."""
     return locale.money(format_amount(amount), currency)
 
 
@@ -325,8 +345,11 @@ def describe_lines(
     name: str = "",
     account: str = "",
 ) -> tuple[DocumentLine, ...]:
-    """The draft's lines in words. The fee has the subscription's `name`, and below it the id, which tells the
-    invoices of two subscriptions apart. An id that only repeats the name or the `account` is left out."""
+    """Converts the draft's lines into the translated lines that the customer reads.
+
+    The fee's line shows the subscription's `name`, with the subscription's id below it, so that the invoices
+    of two subscriptions can be told apart. The id is left out if it equals the name or the `account`.
+    """
     name = name or draft.subscription
     reference = "" if draft.subscription in (name, account) else f" · {draft.subscription}"
     lines = []
@@ -353,7 +376,8 @@ def _line(line: InvoiceLine, text: str, detail: str) -> DocumentLine:
 def describe_credit(
     line: InvoiceLine, credit: Mapping[str, Any], locale: Locale, currency: str, zone: str
 ) -> tuple[str, str]:
-    """What a credit is for, and how it was calculated: "Outage of 10 November", "30 h: 2 days' price"."""
+    """Returns two texts for a credit's line on an invoice: what the credit is for, and how it was calculated.
+    An example is ("Outage of 10 November", "30 h: 2 days' price")."""
     period = line.period or ""
     day = credit_day(period, zone)
     if line.cause == "response":
@@ -393,7 +417,8 @@ def describe_credit(
 
 
 def _describe_cap(cap: Mapping[str, str], currency: str, locale: Locale) -> str:
-    """How a cap gives the amount. The amount before the cap is left out: it can change without a revision."""
+    """Returns the text that explains a capped credit: the cap, and how much of it other credits have used.
+    The amount before the cap is not mentioned, because it can change without a new revision."""
     span = cap["per"]
     if span == "period":
         days = (date.fromisoformat(cap["until"]) - date.fromisoformat(cap["from"])).days
@@ -404,7 +429,8 @@ def _describe_cap(cap: Mapping[str, str], currency: str, locale: Locale) -> str:
 
 
 def _describe_rate(calculation: Mapping[str, Any], period: str, currency: str, locale: Locale) -> str:
-    """How much of the fee a credit is; "" where the downtime says it all."""
+    """Returns the text that explains a credit as a share of the fee, such as a percentage or a number of
+    days. Returns "" if the credit is simply the fee for the downtime."""
     rule, times = calculation.get("rule"), calculation.get("times", "1")
     if rule == "started-day":
         return locale.count("daily_prices", len(calculation["days"]))
@@ -427,7 +453,8 @@ def _describe_rate(calculation: Mapping[str, Any], period: str, currency: str, l
 
 
 def sample_invoice(seller: Seller, language: Language, currency: str, today: date) -> InvoiceDocument:
-    """An invoice with everything that can be on one, to see what a seller's settings look like."""
+    """Builds a sample invoice with a fee and two credits, so that staff can see how the seller's settings
+    look in print."""
     first = month_of(today)
     outage, month = f"{first - 20 * _DAY}T08:00:00.000Z", f"{first - _DAY:%Y-%m}"
     balances = [

@@ -1,4 +1,5 @@
-"""Says in a PDF's XMP metadata that its attachment is a Factur-X invoice, for which Typst has no setting."""
+"""Adds XMP metadata to a PDF that declares its attachment to be a Factur-X invoice. Typst has no setting for
+this metadata."""
 
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ _PROPERTIES = {
     "Version": ("1.0", "Version of the XML schema"),
     "ConformanceLevel": ("EN 16931", "Profile of the XML"),
 }
-"""The value of each, and its description."""
+"""The XMP properties that Factur-X requires, each with its value and its description."""
 
 _VALUES = "".join(f"<fx:{name}>{value}</fx:{name}>" for name, (value, _) in _PROPERTIES.items())
 _DESCRIPTION = f'<rdf:Description rdf:about="" xmlns:fx="{_NAMESPACE}">{_VALUES}</rdf:Description>'
@@ -30,7 +31,8 @@ _SCHEMA = (
     "<pdfaSchema:prefix>fx</pdfaSchema:prefix>"
     f"<pdfaSchema:property><rdf:Seq>{_DEFINITIONS}</rdf:Seq></pdfaSchema:property></rdf:li>"
 )
-"""PDF/A allows only properties that it knows, or that the file defines like this."""
+"""The XMP extension schema that defines the Factur-X properties. PDF/A allows a custom property only if the
+file defines it in such a schema."""
 
 _CATALOG = re.compile(rb"\d+ 0 obj\s*<</Type/Catalog")
 _METADATA = re.compile(
@@ -39,8 +41,9 @@ _METADATA = re.compile(
 
 
 def declare_factur_x(pdf: bytes) -> bytes:
-    """Typst's `pdf` with the metadata of Factur-X added to its own; viewers open it with the attachment in
-    sight. Raises ValueError where the file is not built as expected, as may be with another Typst."""
+    """Returns Typst's `pdf` with the Factur-X metadata added, and set to open with the viewer's attachments
+    panel showing. Raises ValueError if the file has an unexpected structure, which can happen with another
+    version of Typst."""
     head = _find_object(pdf, _METADATA)
     end = head.end() + int(head["length"])
     xmp = _insert(pdf[head.end() : end], _DESCRIPTION, before=b"</rdf:RDF>")

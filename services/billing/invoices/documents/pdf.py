@@ -1,5 +1,5 @@
-"""Writes invoices and credit notes as PDF/A-3 with a Swiss QR-bill where one applies, and with the same
-invoice for programs inside (Factur-X)."""
+"""Renders invoices and credit notes as PDF/A-3, with a Swiss QR-bill where one applies. Each PDF embeds a
+machine-readable copy of the document (Factur-X)."""
 
 from __future__ import annotations
 
@@ -45,7 +45,8 @@ _EXEMPTION_REASONS = {
     "O": "Not subject to VAT",
 }
 _COUNTRY_CODES = {"XK": "1A"}
-"""Kosovo has no code in ISO 3166, and EN 16931 does not take the customary one."""
+"""The countries for which EN 16931 uses a code of its own. Kosovo has no code in ISO 3166, and EN 16931
+requires "1A" in place of the customary "XK"."""
 _environment = Environment(
     loader=PackageLoader("services.billing.invoices.documents"),
     autoescape=True,
@@ -56,8 +57,8 @@ _environment = Environment(
 
 
 def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
-    """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where an id
-    has a character that the font lacks."""
+    """Renders the document as a PDF in the document's language. With `is_sample`, the PDF is marked as a
+    sample. Raises InvalidRequest if an id has a character that the font lacks."""
     locale = document.locale
     page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
     try:
@@ -70,7 +71,7 @@ def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
 
 
 def render_factur_x(document: InvoiceDocument) -> bytes:
-    """The document for programs: the XML of Factur-X and ZUGFeRD, as EN 16931 has it."""
+    """Renders the document as machine-readable Factur-X (ZUGFeRD) XML that conforms to EN 16931."""
     if not document.has_swiss_vat and not document.is_reverse_charge:
         # A service abroad is outside the scope of the tax, and has no rate. "G" is for exported goods.
         lines = (structs.replace(x, vat_percent=None) if x.vat_percent == "0" else x for x in document.lines)
@@ -110,8 +111,13 @@ def _street(address: Address, as_first_issued: bool) -> str:
 
 
 def _vat_category(document: InvoiceDocument, has_rates: bool, percent: str | None) -> str:
-    """The category of a rate in EN 16931. "O" is allowed only on a document without any VAT, so beside other
-    lines a supply of a seller who was not registered is exempt. "AE" needs the seller's VAT number."""
+    """Returns the EN 16931 VAT category for a line with the rate `percent`, where None means that the seller
+    charged no VAT.
+
+    The category "O" (outside the scope of VAT) is allowed only on a document without any VAT rate. On other
+    documents, a line without a rate gets "E" (exempt). "AE" (reverse charge) requires the seller's VAT
+    number.
+    """
     if percent is None:
         return "E" if has_rates else "O"
     if percent == "0":
@@ -120,8 +126,8 @@ def _vat_category(document: InvoiceDocument, has_rates: bool, percent: str | Non
 
 
 def _vat_identifier(party: DocumentParty) -> str:
-    """A party's VAT number with the country prefix that EN 16931 demands (BR-CO-09). The number of a
-    registration in another country keeps that country's prefix."""
+    """Returns a party's VAT number with the country prefix that EN 16931 requires (BR-CO-09). If the party is
+    registered for VAT in another country, the number keeps that country's prefix."""
     number, country = party.vat_number.strip().upper(), party.address.country
     prefix = "EL" if country == "GR" else _COUNTRY_CODES.get(country, country)
     is_of_a_country = number[:2].isalpha() and not number.startswith("EU") and vatin.is_valid(number)
@@ -135,7 +141,8 @@ def _title(document: InvoiceDocument, locale: Locale) -> str:
 
 
 def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
-    """Everything that `templates/invoice.typ` prints, in words."""
+    """Returns the data for the template `templates/invoice.typ`, with all texts translated and all numbers
+    formatted."""
     is_invoice = document.kind == "invoice"
     pays = is_invoice and document.total > 0
     fits = document.total <= LARGEST_AMOUNT or document.version == 1
@@ -213,7 +220,8 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
 
 
 def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
-    """What stands between the lines and the total."""
+    """Returns the (label, amount) rows that are printed between the lines and the total: the net amount, the
+    VAT for each rate, and the rounding."""
 
     def describe(one: VatAmount) -> str:
         key, write = ("vat", locale.decimal) if document.version < 4 else ("vat_on", locale.percent)
@@ -228,7 +236,8 @@ def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
 
 
 def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
-    """The texts of the payment part and receipt, and the QR code as SVG."""
+    """Returns the template's data for the QR-bill: the texts of its payment part and receipt, and the QR code
+    as SVG."""
     # Where the code names one rate, programs apply it to the whole amount.
     lines = [structs.replace(line, vat_percent=line.vat_percent or "0") for line in document.lines]
     information = billing_information(
@@ -266,15 +275,22 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
 
 
 def _draw_qr_code(code: segno.QRCode) -> str:
-    """SVG without a margin. It is cut out of one with a margin of ten, in which all coordinates have as many
-    digits: that compresses better."""
+    """Returns the QR code as SVG without a margin.
+
+    The code is drawn with a margin of ten modules, which the viewBox then crops. The margin gives all
+    coordinates the same number of digits, so the PDF compresses better.
+    """
     size, with_margin = len(code.matrix), code.svg_inline(border=10, dark="#000")
     return f'<svg viewBox="10 10 {size} {size}">{with_margin}</svg>'
 
 
 def address_lines(address: Address, *, as_first_issued: bool = False) -> list[str]:
-    """The lines of an address, in letters that the font has. One abroad names its country. See
-    `format_address` for `as_first_issued`, which is also the form that a QR-bill prescribes."""
+    """Returns the lines of an address, in letters that the font has. An address outside Switzerland and
+    Liechtenstein includes its country.
+
+    `as_first_issued` selects the layout of older documents (see `format_address`), which is also the layout
+    that a QR-bill prescribes.
+    """
     lines, country = _domestic_lines(address, as_first_issued), address.country
     if country in SWISS or not (address.postal_code or address.town):
         return lines
@@ -288,14 +304,15 @@ def _domestic_lines(address: Address, as_first_issued: bool) -> list[str]:
 
 
 def postal_lines(address: Address, locale: Locale, *, as_first_issued: bool = False) -> list[str]:
-    """`address_lines` for sellers outside Switzerland: the country has a line of its own."""
+    """Returns the lines of an address on the documents of a seller outside Switzerland. Unlike
+    `address_lines`, it always prints the country on a line of its own."""
     country = country_names(locale.language).get(address.country, address.country)
     return _domestic_lines(address, as_first_issued) + ([country] if address.town else [])
 
 
 def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:
-    """The seller's VAT number; one of Switzerland or Liechtenstein ends in the word for VAT, which the law
-    asks for."""
+    """Returns the line that shows the seller's VAT number, or no line if the seller has no number. A Swiss or
+    Liechtenstein number is followed by the word for VAT, as the law requires."""
     number = document.seller.vat_number
     suffix = "VAT" if (document.version, document.language) == (1, "en") else locale.text("vat_suffix")
     if document.seller.address.country == "LI" and number.startswith("LI"):
@@ -306,5 +323,5 @@ def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:
 
 
 def _number(locale: Locale, amount: int) -> str:
-    """An amount without its currency."""
+    """Formats an amount in hundredths without its currency."""
     return locale.money(format_amount(Amount(amount)), "").strip()

@@ -1,7 +1,7 @@
 """Finds and changes objects in a PDF that Typst wrote.
 
-It reads only what Typst writes: objects that are not compressed, and one table of cross-references. The
-libraries that read every PDF do not fit in billing's memory beside Typst.
+The module supports only the structure that Typst writes: uncompressed objects, and a single cross-reference
+table. A general PDF library would not fit in billing's memory beside Typst.
 """
 
 from __future__ import annotations
@@ -20,9 +20,12 @@ _MOST_UNCOMPRESSED_BYTES = 300_000
 
 
 def uncompress_streams(pdf: bytes) -> bytes:
-    """The PDF with its pages, fonts and attachments uncompressed, unless that makes it large. Support stores
-    only how an email differs from an earlier one, and compressed streams differ from end to end. Raises
-    ValueError like `find_objects`."""
+    """Returns the PDF with its pages, fonts and attachments uncompressed, or unchanged if the result would be
+    too large.
+
+    The support service stores each email as a delta against an earlier email, which saves no space if the
+    streams are compressed. Raises ValueError if the file has an unexpected structure.
+    """
     if len(pdf) > _MOST_UNCOMPRESSED_BYTES:
         return pdf
     plain = pdf
@@ -37,15 +40,19 @@ def uncompress_streams(pdf: bytes) -> bytes:
 
 
 def find_objects(pdf: bytes, beginning: re.Pattern[bytes]) -> list[re.Match[bytes]]:
-    """The objects with this `beginning`, in the file's order. Looks only where the table says that objects
-    begin: a customer's name could imitate one. Raises ValueError where the file is not built as expected."""
+    """Returns a match for each PDF object that starts with the pattern `beginning`, in the file's order.
+
+    Only the offsets in the cross-reference table are tried, because text such as a customer's name could
+    imitate the start of an object. Raises ValueError if the file has an unexpected structure.
+    """
     end = _read_end(pdf)
     offsets = sorted(map(int, _ENTRY.findall(pdf, int(end["table"]), end.start())))
     return [found for offset in offsets if (found := beginning.match(pdf, offset))]
 
 
 def replace_bytes(pdf: bytes, start: int, stop: int, new: bytes) -> bytes:
-    """Replaces a part of an object, and corrects the offsets of what follows."""
+    """Replaces the bytes from `start` to `stop` inside a PDF object, and corrects the offsets of the later
+    objects in the cross-reference table."""
     end, longer = _read_end(pdf), len(new) - (stop - start)
     table = int(end["table"])
 

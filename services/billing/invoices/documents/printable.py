@@ -1,5 +1,5 @@
-"""Makes any text printable. PDF/A allows no character that the font lacks, and a ticket's subject may have
-any."""
+"""Makes any text printable in a PDF. PDF/A forbids characters that the font lacks, but user input such as a
+ticket's subject may contain any character."""
 
 from __future__ import annotations
 
@@ -10,19 +10,21 @@ from functools import cache
 from importlib.resources import files
 
 MISSING = "□"
-"""What stands for a character that the font lacks."""
+"""The placeholder that is printed for a character that the font lacks."""
 PRINTED_AS = "PDFs print it as {printed!r}; if that is wrong, enter it in Latin letters"
 
 
 def printable(text: str) -> str:
-    """The text on one line, without invisible characters, and with MISSING for those that the font lacks."""
+    """Returns the text on one line, without invisible characters, and with MISSING in place of each character
+    that the font lacks."""
     if text.isascii() and text.isprintable():
         return text
     return "".join(map(_print, unicodedata.normalize("NFC", text)))
 
 
 def transliterate(text: str) -> str:
-    """Like `printable`, with Latin letters instead of MISSING: a name or address has to stay readable."""
+    """Like `printable`, but spells characters that the font lacks in Latin letters, so that a name or an
+    address stays readable."""
     if _characters().issuperset(text):
         return printable(text)
     from anyascii import anyascii  # few addresses need it
@@ -32,7 +34,8 @@ def transliterate(text: str) -> str:
 
 
 def find_transliterated(details: Mapping[str, str | None]) -> dict[str, str]:
-    """How PDFs print those of a customer's billing details that have letters which the font lacks."""
+    """Returns the fields of a customer's billing details that contain letters which the font lacks, each with
+    the Latin spelling that PDFs print."""
     return {
         name: transliterate(text)
         for name, text in details.items()
@@ -53,14 +56,15 @@ def _print(character: str) -> str:
 
 @cache
 def _characters() -> frozenset[str]:
-    """Those that both the regular and the bold font have."""
+    """Returns the characters that both the regular and the bold font have."""
     fonts = files("services.billing.invoices.documents").joinpath("fonts")
     regular, bold = (fonts.joinpath(f"LiberationSans-{one}.ttf").read_bytes() for one in ("Regular", "Bold"))
     return frozenset(_read_characters(regular) & _read_characters(bold))
 
 
 def _read_characters(font: bytes) -> set[str]:
-    """The ranges in a TrueType font's table "cmap", in its subtable for Unicode on Windows (format 4)."""
+    """Returns the characters that a TrueType font covers. They are read from the font's "cmap" table, in the
+    subtable for Unicode on Windows (format 4)."""
 
     def read(shape: str, at: int) -> tuple[int, ...]:
         return struct.unpack_from(f">{shape}", font, at)

@@ -1,6 +1,6 @@
-"""The Swiss QR-bill: the payment reference, and what its QR code says.
+"""Builds the payment reference and the content of the QR code for a Swiss QR-bill.
 
-It follows the Implementation Guidelines QR-bill 2.4 of SIX, which allow structured addresses only.
+The module follows SIX's Implementation Guidelines QR-bill 2.4, which allow only structured addresses.
 """
 
 from __future__ import annotations
@@ -17,14 +17,15 @@ from garant.money import format_amount
 from services.billing.customers.vat import VatAmount
 
 CURRENCIES = ("CHF", "EUR")
-"""Others cannot be paid with a QR-bill."""
+"""The only currencies that a QR-bill supports."""
 LARGEST_AMOUNT = 999_999_999_99
-"""In hundredths."""
+"""The largest amount that a QR-bill can hold, in hundredths."""
 _COUNTRY_BEFORE_POSTAL_CODE = {
     "CH": "CH", "LI": "FL|LI|CH", "DE": "DE?", "AT": "AT?", "FR": "FR?", "IT": "IT?",
     "BE": "BE?", "LU": "LU?", "NL": "NL", "ES": "ES?", "DK": "DK", "SE": "SE?", "FI": "FIN?", "PL": "PL",
 }  # fmt: skip
-"""Not every country: in some, such as Latvia, the letters are part of the postal code."""
+"""For each country, a pattern for the letters that people write before a postal code, as in D-10115.
+Countries such as Latvia are left out, because there the letters are part of the postal code."""
 _FORBIDDEN = re.compile(r"[^ -~\u00a1-\u00ac\u00ae-\u017fȘ-ț€]+")
 _LONGEST_IN_ADDRESS = {"name": 70, "street": 70, "building_number": 16, "postal_code": 16, "town": 35}
 _LONGEST_REFERENCE = 26
@@ -44,7 +45,8 @@ class Address(Struct, frozen=True, omit_defaults=True):
 
 
 def fit_address(address: Address) -> Address:
-    """The address in the Latin letters that a QR-bill allows, cut off where they take more room."""
+    """Returns the address in the Latin letters that a QR-bill allows, with each field cut to its maximum
+    length."""
     parts = {
         name: _FORBIDDEN.sub(_in_ascii, getattr(address, name))[:most].strip()
         for name, most in _LONGEST_IN_ADDRESS.items()
@@ -59,20 +61,23 @@ def _in_ascii(found: re.Match[str]) -> str:
 
 
 def fit_debtor(customer: Address) -> Address | None:
-    """Like `fit_address`, or None: a QR-bill may leave out who pays, but not just their postal code."""
+    """Returns the customer's address as `fit_address` does, or None if its name, postal code or town is
+    missing. A QR-bill may omit the payer entirely, but must not have an incomplete address."""
     address = fit_address(customer)
     return address if address.name and address.postal_code and address.town else None
 
 
 def bare_postal_code(postal_code: str, country: str) -> str:
-    """The postal code without the country that people write before it, as in D-10115: a QR-bill has none."""
+    """Returns the postal code without a country prefix, which a QR-bill does not allow: "D-10115" becomes
+    "10115"."""
     letters = _COUNTRY_BEFORE_POSTAL_CODE.get(country)
     return re.sub(f"(?i)^({letters})[- ]+(?=[0-9])", "", postal_code) if letters else postal_code
 
 
 def make_reference(account: str, number: str, prefix: str = "") -> str:
-    """The reference by which a payment is matched to the invoice `number`: a QR reference, which begins with
-    the bank's `prefix`, for a QR-IBAN, and a Creditor Reference (ISO 11649) for other accounts."""
+    """Returns the reference by which a payment is matched to the invoice `number`. If `account` is a QR-IBAN,
+    the result is a QR reference that begins with the bank's `prefix`. For other accounts it is a Creditor
+    Reference (ISO 11649)."""
     if is_qr_iban(account):
         # Year and serial number always fit; digits of the invoice prefix, the same on each invoice, may not.
         room = _LONGEST_REFERENCE - len(prefix)
@@ -83,7 +88,7 @@ def make_reference(account: str, number: str, prefix: str = "") -> str:
 
 
 def format_reference(reference: str) -> str:
-    """The reference in groups, as people read it."""
+    """Returns the payment reference split into groups of characters, as it is printed."""
     if reference.startswith("RF"):
         return " ".join(re.findall(".{1,4}", reference))
     return " ".join([reference[:2], *re.findall(".{5}", reference[2:])])

@@ -1,4 +1,5 @@
-"""Sets the files in `templates/` with Typst, in memory that does not grow with the number of documents."""
+"""Typesets the files in `templates/` as PDFs with Typst. Memory use does not grow with the number of
+documents."""
 
 from __future__ import annotations
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 _FOLDER = Path(__file__).parent
 _CACHE_AGE = 10
-"""For so many compilations Typst keeps what it has computed."""
+"""The number of compilations for which Typst keeps a result in its cache."""
 _malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
 
 # One document at a time, however many are asked for: each needs megabytes, and a compiler is not for two
@@ -27,17 +28,17 @@ _typesetter = ThreadPoolExecutor(1, thread_name_prefix="typst")
 
 
 class TypesettingFailed(Exception):
-    """Typst cannot set the document; the message says why."""
+    """Typst could not typeset the document. The exception's message has the reason."""
 
 
 def typeset_invoice(inputs: dict[str, str], brand: Brand | None = None) -> bytes:
-    """The template as PDF/A-3, with `inputs` as its `sys.inputs`. Waits for the documents of other threads.
-    Raises TypesettingFailed."""
+    """Typesets the invoice template as PDF/A-3, passing `inputs` as Typst's `sys.inputs`. Only one document
+    is typeset at a time, so the call may wait for other threads. Raises TypesettingFailed."""
     return typeset("invoice.typ", inputs, brand)
 
 
 def typeset(template: str, inputs: dict[str, str], brand: Brand | None = None) -> bytes:
-    """`typeset_invoice` for any file in `templates/`."""
+    """Typesets any file in `templates/` as PDF/A-3, in the same way as `typeset_invoice`."""
     if brand and brand.colour:
         inputs = inputs | {"colour": readable_shade(brand.colour)}
     if brand and brand.png:  # inputs are text, and Typst reads no base64
@@ -69,7 +70,8 @@ def _compile(template: str, inputs: dict[str, str], all_fonts: bool) -> bytes:
 
 @cache
 def _compiler(template: str | None, all_fonts: bool) -> typst.Compiler:
-    """Without a template it is for blank pages."""
+    """Returns the cached Typst compiler for `template`. If `template` is None, returns the compiler with
+    which `_empty_cache` compiles blank pages."""
     import typst
 
     if template is None:
@@ -86,8 +88,11 @@ def _fonts(all_fonts: bool) -> typst.Fonts:
 
 
 def _empty_cache(blank: typst.Compiler) -> None:
-    """Typst's cache would hold the last ten documents, laid out: with long ones, more than billing may use.
-    Its Python package has no call that empties it, so blank pages push them out. They need a compiler that is
-    kept: each new one for bytes uses up one of the 65,535 file ids that Typst has for a process."""
+    """Evicts the last documents from Typst's cache by compiling blank pages.
+
+    The cache keeps the layouts of the last ten documents, which for long documents exceeds billing's memory
+    limit. Typst's Python package has no call that clears the cache. The `blank` compiler must be reused,
+    because each new compiler uses up one of the 65,535 file ids that Typst has for a process.
+    """
     for _ in range(_CACHE_AGE + 1):
         blank.compile(b"", format="svg")
