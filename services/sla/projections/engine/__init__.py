@@ -1,1 +1,1 @@
-"""The SLA projection: keeps the history, and applies the promises again only where an event matters."""
+"""The SLA projection: stores the history, and recomputes only the results that an event can affect."""

@@ -1,7 +1,7 @@
-"""Cohorts: subscriptions that an event about a target concerns in the same way.
+"""Cohorts: groups of subscriptions that an event about a target affects in the same way.
 
-A vendor can have ten thousand customers on one server. Whether an event may change a month or a credit is
-asked once for each cohort, and only then are its subscriptions looked at one by one.
+A vendor can have ten thousand customers on one server. The projection checks once for each cohort whether an
+event may change a month or a credit. Only if it may are the cohort's subscriptions recomputed one by one.
 """
 
 from __future__ import annotations
@@ -14,21 +14,27 @@ from services.sla.projections.measures.timeline import NEVER
 
 
 class Cohort:
-    """Subscriptions with the same targets at all times, and the same last conclusions."""
+    """A group of subscriptions that have had the same targets at all times.
+
+    The members also have the same last closed month, the same last credited outage and the same `uptime_due`.
+    """
 
     __slots__ = ("ended_at", "key", "members", "targets")
 
     def __init__(self, key: Hashable, targets: tuple[str, ...], ended_at: int) -> None:
         self.key = key
         self.ended_at = ended_at
-        """When the members' service windows ended (ms); NEVER until they have."""
+        """When the members' service windows ended (ms); NEVER if they have not ended yet."""
         self.targets = targets
         """Every target that the members depend on at any time."""
         self.members: dict[str, SubscriptionHistory] = {}
 
     @property
     def example(self) -> SubscriptionHistory:
-        """One of the members. They differ in their prices, their first days and their earlier months."""
+        """Any one member, which represents the cohort.
+
+        Do not rely on its prices, its start date or its earlier months: the members can differ in these.
+        """
         return next(iter(self.members.values()))
 
 
@@ -41,7 +47,10 @@ class Cohorts:
         self._by_target: dict[str, tuple[Cohort] | set[Cohort]] = {}
 
     def depending_on(self, target: str, since: int = -NEVER) -> list[Cohort]:
-        """The cohorts that ever depend on `target`, in no order, without those that had ended by `since`."""
+        """Returns the cohorts that depend on `target` at any time, in no particular order.
+
+        Cohorts whose service window had ended by `since` (ms) are left out.
+        """
         return [cohort for cohort in self._by_target.get(target, ()) if since < cohort.ended_at]
 
     def place(self, view: SubscriptionView) -> None:
@@ -82,9 +91,10 @@ class Cohorts:
 
 
 def _key(subscription: SubscriptionHistory, ended_at: int) -> Hashable:
-    """All that `unaffected_until` and `changes_nothing` read of a subscription.
+    """Returns the key by which subscriptions are grouped into cohorts.
 
-    Whatever else they come to read has to be added here, or one member would answer for others unlike it.
+    The key must contain every field of a subscription that `unaffected_until` and `changes_nothing` read.
+    These functions run for one member only, and their answer is used for the whole cohort.
     """
     return (
         ended_at,  # an end that is yet to come shows in `uptime_due` in time

@@ -1,7 +1,7 @@
-"""Closed months and credits: computed from history, and corrected whenever history changes.
+"""Computes closed months and credits from the history, and corrects them whenever the history changes.
 
-What a month's uptime is, and what each credit should be, follows from history and terms alone. Where that
-differs from what was published before, a new revision is published with the difference; nothing is edited.
+A month's uptime and each credit's amount depend only on the history and the terms. When a result differs from
+the published one, the projection publishes a new revision with the difference. It never edits an event.
 """
 
 from __future__ import annotations
@@ -59,7 +59,10 @@ def next_due(view: SubscriptionView) -> int | None:
 
 
 def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
-    """Closes the month that is due at `due` (ms), if one is, and returns the events of that instant."""
+    """Handles the subscription's uptime timer at `due` (ms), and returns the resulting events.
+
+    It closes a month if one is due to close, and then updates the credits.
+    """
     since = min(due, growing_since(view)) if view.subscription.late_tickets else due
     closing = next_close(view)
     if closing is not None and closing[0] <= due:
@@ -81,9 +84,9 @@ def on_change(view: SubscriptionView, day: date, now: int) -> list[MonthClosed |
 
 
 def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthClosed | Credit]:
-    """Updates the closed months and credits after history changed from `since` on (both in ms).
+    """Updates the closed months and credits at `now`, after the history changed from `since` on (both ms).
 
-    Returns an event for each one that differs from what was published before.
+    Returns an event for each month or credit that differs from its last published revision.
     """
     subscription = view.subscription
     if now > subscription.evaluated_at:
@@ -147,7 +150,10 @@ def _month_closed(
 
 
 def _withdrawn_longer_credits(view: SubscriptionView, month: date) -> dict[CreditKey, CreditAmount]:
-    """An amount of 0 for each credited quarter or year that ends with `month` or later."""
+    """Returns an amount of 0 for each credit of a quarter or year that ends with `month` or later.
+
+    The caller overwrites the amounts of the credits that are still earned, so the others are withdrawn.
+    """
     return {
         uptime_key(view, period): no_credit(view.terms_of(period.first).version)
         for period, _ in longer_credits(view.subscription)
@@ -156,7 +162,10 @@ def _withdrawn_longer_credits(view: SubscriptionView, month: date) -> dict[Credi
 
 
 def _outage_credits(view: SubscriptionView, start: int, findings: Findings) -> dict[CreditKey, CreditAmount]:
-    """The credits of the outages from `start` on (ms) that are long, or were."""
+    """Returns the credit of each long outage from `start` (ms) on.
+
+    An outage that was credited before but is no longer long enough gets an amount of 0.
+    """
     granted = view.subscription.outage_credits
     if not findings.long_outages and not granted:
         return {}
@@ -173,8 +182,12 @@ def _outage_credits(view: SubscriptionView, start: int, findings: Findings) -> d
 
 
 def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: CreditAmount) -> Credit | None:
-    """Returns the event that brings a credit to `amount`; None where its total is that already,
-    unless it is now to be claimed or forfeited by other rules: billing learns of those from a revision."""
+    """Stores `amount` as the credit's new total, and returns the event with the difference.
+
+    Returns None if the total is unchanged. The exception is a granted credit whose rules for claiming or
+    forfeiting have changed: it gets a revision with a difference of 0, so that billing receives the new
+    rules.
+    """
     granted = granted_like(subscription, key)
     before = granted.get(key.entry)
     difference = amount.total - (before.total if before else 0)

@@ -1,4 +1,7 @@
-"""What availability says about months and outages, before any price: the same for many subscriptions."""
+"""Computes the outages and monthly figures that credits are based on.
+
+These results do not depend on prices, so many subscriptions can share them.
+"""
 
 from __future__ import annotations
 
@@ -33,21 +36,28 @@ from shared import calendar
 
 
 class Findings(Struct, frozen=True):
-    """A stretch of availability that begins with a period, outside of any outage."""
+    """A subscription's availability and outages from the start of a month, quarter or year on.
+
+    The start is chosen so that no outage runs across it.
+    """
 
     spans: list[Span]
-    """Downtime that does not count, because of the minimum or the step of outages, is up here."""
+    """The availability. Downtime that `min_outage_minutes` or `step_minutes` removes is marked as up."""
     long_outages: list[list[DownSpan]]
     """The down spans of each outage that earns a credit of its own."""
     _months: dict[Hashable, tuple[MonthFigures, Shortfall | None]] = {}
-    """By the month and all that its period depends on."""
+    """The cache of `of_month`. The key is the month and everything else that its result depends on."""
     outages: list[list[DownSpan]] = []
-    """The down spans that count of each outage, long or short."""
+    """For each outage, long or short, the down spans that count after the minimum and the step are
+    applied."""
     ends: dict[int, int] = {}
-    """By the start of an outage that does not count in full, its real end (ms)."""
+    """Maps the start of each outage that the minimum or the step has shortened to its real end (ms)."""
 
     def of_month(self, view: SubscriptionView, month: date) -> tuple[MonthFigures, Shortfall | None]:
-        """The figures of a closed month, and what the period that ends with it earns a credit for."""
+        """Returns the figures of a closed month, and the shortfall of the period that ends with the month.
+
+        The shortfall is the downtime that earns the period's credit, or None if the period earns no credit.
+        """
         first, length = view.period(month)
         terms = view.terms_on(view.first_day(first))
         uptime = terms.terms.uptime
@@ -61,7 +71,7 @@ class Findings(Struct, frozen=True):
 
 
 class Review(Struct, frozen=True):
-    """What `findings_since` returns, with the figures and the shortfall of each closed month in it."""
+    """The result of `findings_since`, plus the figures and the shortfall of each affected closed month."""
 
     first_month: date
     start: int
@@ -70,8 +80,8 @@ class Review(Struct, frozen=True):
 
 
 def findings_since(view: SubscriptionView, since: int, now: int) -> tuple[date, int, Findings]:
-    """Returns the first month that a change from `since` on can affect, its first instant, and the findings
-    from there on, as of `now` (all in ms)."""
+    """Returns the first month that a change from `since` (ms) on can affect, the month's first instant, and
+    the findings from that instant on, as they are at `now` (ms)."""
     key = "findings", view.coverage, since, now, next(reversed(view.subscription.months), None)
     if (found := view.cache.get(key)) is None:
         month, start = _first_month_affected(view, max(since, view.window_start))
@@ -80,7 +90,8 @@ def findings_since(view: SubscriptionView, since: int, now: int) -> tuple[date, 
 
 
 def review_since(view: SubscriptionView, since: int, now: int) -> Review:
-    """Returns what months and credits are computed from at `now`, after a change from `since` on (ms)."""
+    """Returns the data needed to recompute months and credits at `now`, after the history changed from
+    `since` on (both ms)."""
     months = view.subscription.months
     key = "review", view.coverage, since, now, tuple(months)
     if (review := view.cache.get(key)) is None:
@@ -91,8 +102,11 @@ def review_since(view: SubscriptionView, since: int, now: int) -> Review:
 
 
 def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int]:
-    """The first month of the period of `since`, or of an earlier one if an outage may have begun there, and
-    its first instant."""
+    """Returns the month from which to recompute after a change at `since`, and its first instant (ms).
+
+    This is the first month of the period that contains `since`. If an outage may run across the start of that
+    period, the search goes back one period at a time.
+    """
     month = calendar.month_of(calendar.local_date(since, view.zone))
     first = max(view.window_start, known_since(view))
     while True:
@@ -111,7 +125,10 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
 
 
 def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
-    """Subscriptions that began before `start` share these, whenever they began."""
+    """Computes the findings from `start` on, as they are at `now` (both ms).
+
+    Subscriptions that began before `start` can share the cached result, even if their start dates differ.
+    """
     window_is_over, closed_end = now >= view.window_end, _judged_until(view)
     end = max(known_until(view), now, closed_end or now) + 1
     if view.uses.windows or view.uses.requests:  # a report with a mistyped year would bring decades of them
@@ -125,8 +142,11 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
 
 
 def _judged_until(view: SubscriptionView) -> int | None:
-    """The end of the last closed month (ms), not counting those at the end that have lost their promise: had
-    that been known in time, they would not have closed."""
+    """Returns the end (ms) of the last closed month that has an uptime promise; None if there is none.
+
+    A backdated change can remove the promise from months that have already closed. These months are skipped,
+    because they would never have closed if the change had been recorded in time.
+    """
     month = next(reversed(view.subscription.months), None)
     while month is not None and view.terms_of(month).terms.uptime is None:
         month = calendar.add_months(month, -1) if month > view.subscription.starts_on else None
@@ -134,7 +154,10 @@ def _judged_until(view: SubscriptionView) -> int | None:
 
 
 def count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:
-    """Applies the minimum and the step to `outages`, which are the down spans of those in `spans`."""
+    """Applies `min_outage_minutes` and `step_minutes` to each outage, and returns the findings.
+
+    `outages` has the down spans of each outage in `spans`.
+    """
     counted, forgiven, ends = [], list[DownSpan](), {}
     for outage in outages:
         if kept := counted_downtime(view, outage):

@@ -1,7 +1,8 @@
-"""Corrections and counts of requests wait until their batch is complete, and then take effect together.
+"""Holds back corrections and request counts until their batch is complete, so that they apply together.
 
-So a month is restated once, and no credit rests on half an import, whatever else happens meanwhile. Batches
-that are under way at the same time wait for each other. Those of an interrupted import wait for five minutes.
+A month is then revised only once, and no credit is computed from half an import. If several batches are
+arriving at the same time, all are held until the last is complete. If an import is interrupted, its events
+are applied after five minutes without a further event.
 """
 
 from __future__ import annotations
@@ -13,25 +14,30 @@ from garant.time import MINUTE
 
 SILENCE_MS = 4 * MINUTE
 CATCH_UP_MS = MINUTE
-"""The silence may have been the SLA service's own. After a restart it has to record what has waited."""
+"""How much longer (ms) to wait for an incomplete batch after `SILENCE_MS` has passed without an event.
+
+The SLA service itself may have been down. After a restart it needs time to record the waiting events.
+"""
 
 HeldEvent = DowntimeCorrected | RequestsCounted
 
 
 class HeldCorrections(Struct, dict=True):
-    """Corrections and counts that the journal has recorded, and that are in no timeline yet."""
+    """Corrections and request counts that the journal has recorded, but that are not applied yet."""
 
     corrections: dict[int, HeldEvent] = {}
-    """By the offset of their entry."""
+    """The held events, by the offset of their journal entry."""
     sizes: dict[str, int] = {}
-    """By the id of each batch."""
+    """The number of events that each batch has when it is complete, by batch id."""
     due: int = 0
-    """When the journal needs a `ClockAdvanced` (ms)."""
+    """When the current wait runs out (ms). The journal then needs a `ClockAdvanced` entry."""
     is_overdue: bool = False
 
     def __post_init__(self) -> None:
-        """Builds the indexes, without which each event would go through all that are held. No snapshot has
-        them."""
+        """Builds lookup indexes, so that a new event need not be compared with every held event.
+
+        The indexes are not saved in snapshots.
+        """
         self._targets: set[tuple[type, str]] = set()
         self._arrived: dict[ImportBatch, set[object]] = {}
         for event in self.corrections.values():
@@ -46,10 +52,11 @@ class HeldCorrections(Struct, dict=True):
             self._arrived.setdefault(event.batch, set()).add(stated)
 
     def add(self, offset: int, event: HeldEvent, now: int) -> None:
-        """Holds a correction or a count that was recorded at `now` (ms).
+        """Holds a correction or a request count that was recorded at `now` (ms).
 
-        Only the counts of the oldest incomplete batch prolong the wait. Otherwise a job that publishes a
-        batch every minute would hold everything for ever, once one of its runs was interrupted.
+        A correction with a batch always restarts the timeout. A count restarts it only if it belongs to the
+        oldest incomplete batch. Otherwise, after one interrupted run, a job that publishes a batch of counts
+        every minute would keep all events held for ever.
         """
         if event.batch is not None:
             self.sizes[event.batch.id] = event.batch.size
@@ -60,11 +67,17 @@ class HeldCorrections(Struct, dict=True):
         self._index(event)
 
     def has_target(self, target: str) -> bool:
-        """Whether a correction or a count of `target` is held. Later corrections must not overtake it."""
+        """Whether a correction or a request count for `target` is held.
+
+        If so, a later correction for the target must be held too, so that the events apply in order.
+        """
         return (DowntimeCorrected, target) in self._targets or self.has_counts(target)
 
     def has_counts(self, target: str) -> bool:
-        """Whether a count of `target` is held. Later counts must not overtake it, because they replace it."""
+        """Whether a request count for `target` is held.
+
+        If so, a later count for the target must be held too, because it may replace the held count.
+        """
         return (RequestsCounted, target) in self._targets
 
     def is_complete(self) -> bool:
@@ -72,8 +85,10 @@ class HeldCorrections(Struct, dict=True):
         return not self.count_missing()
 
     def count_missing(self) -> dict[ImportBatch, int]:
-        """How many events each incomplete batch lacks, oldest first. One that was published twice counts
-        once."""
+        """Returns how many events each incomplete batch still lacks, the oldest batch first.
+
+        An event that was published twice is counted once.
+        """
         return {batch: batch.size - len(own) for batch, own in self._arrived.items() if len(own) < batch.size}
 
     def advance_clock(self, now: int) -> bool:

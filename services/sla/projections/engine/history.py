@@ -1,4 +1,4 @@
-"""The state of the SLA projection for one journal partition, and the digest that proves it."""
+"""The state of the SLA projection for one journal partition, with a running hash of its input and output."""
 
 from __future__ import annotations
 
@@ -36,18 +36,18 @@ class History(Struct):
     position: int = -1
     """Offset of the last journal entry applied."""
     recorded_at: int = 0
-    """When that entry was recorded (ms)."""
+    """When the last applied journal entry was recorded (ms)."""
     digest: bytes = EMPTY_DIGEST
     sources: dict[str, int] = {}
-    """The highest offset applied of each "topic/partition" that journal entries were read from."""
+    """For each source "topic/partition", the highest offset applied so far. It is used to skip duplicates."""
     terms: TermsVersions = msgspec.field(default_factory=TermsVersions)
     notified_accounts: dict[str, set[str]] = {}
-    """By version of the terms, the accounts for which `TermsNoticeDue` was emitted."""
+    """For each version of the terms, the accounts for which `TermsNoticeDue` was emitted."""
     targets: TimelineStore = msgspec.field(default_factory=TimelineStore)
     subscriptions: dict[str, SubscriptionHistory] = {}
     tickets: TicketStore = msgspec.field(default_factory=TicketStore)
     held: HeldCorrections | None = None
-    """While an import or a backfill is under way."""
+    """The corrections and request counts that wait for an import or a backfill to finish; otherwise None."""
 
     def is_held(self, offset: int) -> bool:
         """Whether the entry at `offset` is a correction or a count that has not taken effect yet."""

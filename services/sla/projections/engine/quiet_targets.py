@@ -1,7 +1,7 @@
-"""Targets that nothing happens to: most of them, most of the time.
+"""Skips the recomputation of credits for quiet targets, which are targets whose state is not changing.
 
-Every hour each target has been observed for another hour. As long as that only adds time in the state that
-it was in before, no month and no credit can change, and nothing is computed again.
+Every hour, an event reports that each target was observed for another hour. For most targets this only
+extends the current state. No month and no credit can change then, so nothing has to be recomputed.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from services.sla.projections.promises.uptime import closed_until
 from shared import calendar
 
 _MAX_GROUPS = 256
-"""So many lists of targets are remembered. Most come again every hour, but a producer may vary them."""
+"""The most lists of targets that are cached. Most lists recur every hour, but a producer may vary them."""
 
 
 class QuietTargets:
-    """The targets whose further observation is known to have no effect."""
+    """The targets for which a report of more observed time cannot change any month or credit."""
 
     def __init__(self, timelines: TimelineStore) -> None:
         self._timelines = timelines
         self._names: set[str] = set()
         self._limits: list[tuple[int, str]] = []
-        """A heap of when targets stop being quiet without an event (ms)."""
+        """A heap of (instant in ms, target): when each target stops being quiet even if no event arrives."""
         self._groups: dict[str, TargetGroup] = {}
-        """By their first target. Only quiet targets are in a group."""
+        """The cached groups, by the first target in their list. Only quiet targets join a group."""
 
     def add(self, target: str, until: int) -> None:
         """Adds a target that is quiet until an instant (ms)."""
@@ -39,7 +39,7 @@ class QuietTargets:
             heapq.heappush(self._limits, (until, target))
 
     def remove(self, targets: Iterable[str]) -> None:
-        """Removes those of the `targets` that are quiet: something has happened to them."""
+        """Marks `targets` as no longer quiet, because an event or the passing of time has affected them."""
         for target in self._names.intersection(targets):
             self._names.remove(target)
             self._timelines.separate(target)
@@ -62,10 +62,10 @@ class QuietTargets:
 
 
 def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
-    """Until when (ms) months and credits stay the same as long as `target` is only observed further.
+    """Returns until when (ms) reports of more observed time for `target` cannot change a month or a credit.
 
-    Returns `now` where they may change at once. They can, for example, when an outage has ended and its end
-    was not observed yet.
+    Returns `now` if the very next report can. An example is an outage that has ended, but after which no time
+    has been observed yet.
     """
     timeline = view.timeline(target)
     until = _steady_until(view, timeline, now)

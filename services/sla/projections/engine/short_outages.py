@@ -1,4 +1,4 @@
-"""A short outage in an open month changes no month and no credit, so none is computed again for it."""
+"""Skips the recomputation after a short outage in an open month, which changes no figure or credit yet."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from services.sla.projections.promises.uptime import closed_until
 from shared import calendar
 
 _CALM = (Availability.UP, Availability.UNMEASURED)
-"""An instant in one of these states has ended every outage before it, whatever is reported later."""
+"""The calm states. No outage can continue through an instant in one of these states."""
 _DOWN = (Availability.DOWN, Availability.EXCLUDED_DOWN)
 
 
 def changes_nothing(view: SubscriptionView, since: int) -> bool:
-    """Whether months and credits surely stay the same after the targets changed from `since` on (ms).
+    """Whether a change to the targets' timelines from `since` (ms) on surely changes no month and no credit.
 
-    They do if there was a calm instant shortly before, nothing after it was concluded, and all downtime after
-    it is too short for a credit. The answer holds for the subscription's whole cohort.
+    This is true if the targets were up or unmeasured at an instant shortly before `since`, no closed month or
+    credited outage lies after that instant, and all downtime after it is too short for an outage credit. The
+    answer is valid for the subscription's whole cohort.
     """
     end, uses = known_until(view) + 1, view.uses
     if uses.requests and end <= (closed_until(view) or 0) + 1 <= since:
@@ -51,10 +52,12 @@ def _concluded_until(view: SubscriptionView) -> int:
 
 
 def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> bool:
-    """Whether the subscription got other targets before `end`, in the month before that of `since` or later.
+    """Whether the subscription's list of targets changed between the start of the month before `since` and
+    `end` (both ms).
 
-    A change of targets can end an outage. An observation that is ahead of the journal's time does not grant
-    that credit, but the next report about a target does: to skip that report would change a history's bytes.
+    If so, the recomputation must not be skipped. A change of targets can end an outage, and that outage's
+    credit may still be pending: an observation that is ahead of the journal's time does not grant it, but the
+    next report about a target does. Skipping that report would make a replay emit different events.
     """
     changes = view.subscription.targets.days[1:]
     if not changes:

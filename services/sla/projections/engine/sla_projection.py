@@ -1,8 +1,8 @@
-"""The SLA projection: journal entries in, events about months, credits, deadlines, quota and terms out.
+"""The SLA projection: turns journal entries into events about months, credits, deadlines, quota and terms.
 
-It is deterministic: the same entries lead to the same bytes, in the running service, in a replay, and in an
-audit years later. Each promise is in the module named after it; this one decides which of them an event or
-the time concerns.
+It is deterministic: the same entries produce the same bytes in the running service, in a replay, and in an
+audit years later. The rules are in the package `promises`. This module decides which rules to run for each
+event and each timer.
 """
 
 from __future__ import annotations
@@ -38,11 +38,14 @@ from shared.terms.versions import TermsRejected, publish_terms
 
 
 class JournalCorrupted(RuntimeError):
-    """A journal record that is not a journal entry: to go on without it would lose history."""
+    """A record in the journal cannot be decoded as a journal entry. Skipping it would lose history."""
 
 
 def journal_corrupted(partition: int, offset: int, error: Undecodable) -> JournalCorrupted:
-    """The error for such a record. A journal of format 1 fails at its very first."""
+    """Builds the error for a journal record that cannot be decoded.
+
+    A journal in the old format 1 fails at offset 0, so there the message also suggests the upgrade.
+    """
     convert = (
         "if it has format 1, convert it with `garant platform upgrade`; otherwise " if offset == 0 else ""
     )
@@ -53,7 +56,10 @@ def journal_corrupted(partition: int, offset: int, error: Undecodable) -> Journa
 
 
 _MAX_SHARED = 4_096
-"""So many results are kept for other subscriptions. Where each has a server of its own, none is of use."""
+"""The cache that subscriptions share is emptied when it has more entries than this.
+
+Without a limit, it would fill with results that are never reused if each subscription has its own target.
+"""
 
 Handler = Callable[[Any], Sequence[EmittedEvent]]
 """Applies an event of one type and returns the events that it causes. Raises InvalidEvent."""
@@ -67,7 +73,7 @@ class SlaProjection:
         self._tickets = Tickets(history, self._schedule_deadline, self._lateness_changed)
         self._cohorts = Cohorts()
         self._shared: dict[Any, Any] = {}
-        """The cache of all views. It must be emptied whenever a timeline or the terms change."""
+        """The cache shared by every `SubscriptionView`. Empty it whenever a timeline or the terms change."""
         self._quiet = QuietTargets(history.targets)
         self._timers = Timers()
         for subscription in history.subscriptions.values():
@@ -100,7 +106,10 @@ class SlaProjection:
 
     @property
     def next_due(self) -> int | None:
-        """When something will happen by time alone (ms): the journal then needs an entry."""
+        """When the next timer or timeout is due (ms); None if there is none.
+
+        The journal needs an entry at that time, because the projection's time advances only with entries.
+        """
         timer, held = self._timers.first, self.history.held
         if held is None:
             return None if timer is None else timer.at
@@ -109,11 +118,11 @@ class SlaProjection:
     def apply(
         self, offset: int, data: bytes, decoded: DecodedEntry | None = None
     ) -> list[tuple[EmittedEvent, bytes]]:
-        """Applies the record `data` at `offset`. Returns the events that it causes, each with its bytes.
+        """Applies the journal record `data` at `offset`. Returns the resulting events, each with its bytes.
 
-        `decoded` is what `data` decodes to, where the caller has that. A record that was applied before
-        causes nothing, and neither does an entry whose source was. Raises JournalCorrupted for a record that
-        is not a journal entry.
+        A caller that has already decoded `data` can pass the result as `decoded`. Duplicates are ignored: a
+        record whose offset was applied before, and an event whose source offset was applied before. Raises
+        JournalCorrupted for a record that is not a journal entry.
         """
         history = self.history
         if offset <= history.position:
@@ -132,7 +141,7 @@ class SlaProjection:
         return self._encode_events(offset, emitted) if emitted else []
 
     def _decode_invalid(self, data: bytes, offset: int) -> JournalEntry:
-        """Decodes an entry with an event that will be rejected."""
+        """Decodes a journal entry without its event, which is invalid and will be rejected."""
         try:
             return decode_entry(data)
         except Undecodable as error:
@@ -157,7 +166,7 @@ class SlaProjection:
     def _encode_events(
         self, offset: int, emitted: Iterable[EmittedEvent]
     ) -> list[tuple[EmittedEvent, bytes]]:
-        """Gives each event its journal position, and encodes it. Its bytes become part of the digest."""
+        """Sets each event's journal position, encodes the event, and adds its bytes to the running digest."""
         partition, digest, encoded = self.history.partition, self.history.digest, []
         for index, event in enumerate(emitted):
             force_setattr(event, "journal", JournalPosition(partition, offset, index, digest.hex()))
@@ -176,7 +185,10 @@ class SlaProjection:
         )
 
     def _observe_targets(self, names: Sequence[str], through: int) -> Sequence[EmittedEvent]:
-        """Extends the observation of all these targets, and only then updates what depends on any of them."""
+        """Records that the targets were observed up to `through` (ms), and updates the affected credits.
+
+        All timelines are extended first, so that no credit is computed from half of the event.
+        """
         self._forget_timelines()  # the timelines of quiet targets change, too
         now = self.history.recorded_at
         changed_since: dict[Cohort, int] = {}
@@ -202,7 +214,11 @@ class SlaProjection:
     def _hold_or_apply(
         self, event: HeldEvent, must_wait: Callable[[HeldCorrections, str], bool]
     ) -> Sequence[EmittedEvent]:
-        """Holds an event that has a batch, or that `must_wait` for held events of its target."""
+        """Applies a correction or a request count now, or holds it for later.
+
+        The event is held if it belongs to a batch, or if `must_wait` finds earlier held events for its
+        target. Once all batches are complete, all held events are applied.
+        """
         history = self.history
         if event.batch is None and not (history.held and must_wait(history.held, event.target)):
             return self._apply_corrections([event])
@@ -215,13 +231,17 @@ class SlaProjection:
         return self.release_corrections() if held and held.advance_clock(self.history.recorded_at) else ()
 
     def release_corrections(self) -> Sequence[EmittedEvent]:
-        """Applies the corrections and counts that are held, and returns the events that they cause. Only a
-        preview may call it between two entries."""
+        """Applies all held corrections and request counts, and returns the resulting events.
+
+        From outside this class, call it only to compute a preview: a replay of the journal would not repeat
+        the call.
+        """
         held, self.history.held = self.history.held, None
         return self._apply_corrections(held.corrections.values() if held else ())
 
     def _apply_corrections(self, corrections: Iterable[HeldEvent]) -> Sequence[EmittedEvent]:
-        """Changes the timelines of all these events, and only then updates what depends on them."""
+        """Applies all corrections and counts to the timelines first, and then updates the affected
+        credits."""
         by_target: dict[str, int] = {}
         for event in corrections:
             target = self._timeline(event.target)
@@ -261,13 +281,15 @@ class SlaProjection:
         return self.history.targets.get(target) or Timeline()
 
     def _timeline_changed(self, name: str, target: Timeline, since: int) -> Sequence[EmittedEvent]:
-        """Stores a timeline that changed from `since` on (ms), and updates what depends on it."""
+        """Stores a timeline that changed from `since` (ms) on, and updates the affected months and
+        credits."""
         self._store_timeline(name, target)
         cohorts = self._wake_cohorts(name)
         return self._update_cohorts(dict.fromkeys(cohorts, since)) if since < NEVER else ()
 
     def _wake_cohorts(self, name: str) -> list[Cohort]:
-        """Returns the cohorts that depend on a target that has changed. None of their targets stays quiet."""
+        """Returns the cohorts that depend on the changed target `name`, and marks all their targets as no
+        longer quiet."""
         cohorts = self._cohorts.depending_on(name)
         self._quiet.remove((name,))
         for cohort in cohorts:
@@ -283,7 +305,10 @@ class SlaProjection:
         self._shared = {TermsUse: self._shared.get(TermsUse)}
 
     def _update_cohorts(self, changed_since: dict[Cohort, int]) -> Sequence[EmittedEvent]:
-        """Updates the credits of cohorts, each from when its availability may have changed (ms)."""
+        """Updates the months and credits of the cohorts' members.
+
+        `changed_since` has, for each cohort, the instant (ms) from which its availability may have changed.
+        """
         affected: dict[str, int] = {}
         for cohort, since in changed_since.items():
             if since < cohort.ended_at and not changes_nothing(self._view(cohort.example), since):
@@ -348,7 +373,8 @@ class SlaProjection:
         return emitted
 
     def _notify_accounts(self, event: events.TermsPublished) -> list[events.TermsNoticeDue]:
-        """Asks for a notice to each account with an active subscription that had none about this version."""
+        """Returns a `TermsNoticeDue` for each account that has an active subscription and was not yet
+        notified of this version."""
         today = calendar.local_date(self.history.recorded_at, self.history.terms.zone)
         notified = self.history.notified_accounts.setdefault(event.version, set())
         active = {
@@ -369,7 +395,8 @@ class SlaProjection:
     # Credits, quota and deadlines
 
     def _update_subscription(self, subscription: SubscriptionHistory, since: date) -> list[EmittedEvent]:
-        """Computes credits and quota again after subscription or terms changed from the date `since` on."""
+        """Recomputes credits and quota after the subscription or the terms changed from the date `since`
+        on."""
         history, view = self.history, self._view(subscription)
         self._quiet.remove(all_targets(subscription))
         emitted: list[EmittedEvent] = [
@@ -389,8 +416,11 @@ class SlaProjection:
         return emitted
 
     def _run_due_timers(self, known_at: int = -NEVER) -> list[EmittedEvent]:
-        """Returns the events of all timers that are due by now. A response that an event has made overdue is
-        credited as of that event: `known_at` (ms)."""
+        """Runs all timers that are due, and returns their events.
+
+        An event can set a response deadline that is already in the past. The credit for such a missed
+        deadline is computed as of `known_at` (ms), the time at which that event was recorded.
+        """
         history = self.history
         emitted: list[EmittedEvent] = []
         for at, _, name, kind, ticket in self._timers.pop_due(history.recorded_at):
@@ -444,7 +474,7 @@ class SlaProjection:
 
 
 def _in_order(found: Iterable[SubscriptionHistory]) -> list[SubscriptionHistory]:
-    """The subscriptions by account, then by their own id: one entry causes events in this order."""
+    """Sorts subscriptions by account and then by id, which is the order in which their events are emitted."""
     return sorted(found, key=attrgetter("account", "subscription"))
 
 

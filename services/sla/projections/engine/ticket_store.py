@@ -1,7 +1,7 @@
 """All tickets of one journal partition, stored compactly.
 
-A ticket is kept for ever, because work on it can still be corrected, and hardly ever needed again once it was
-answered. So each one is stored as the bytes of its snapshot, and decoded when it is needed.
+A ticket is kept for ever, because the work on it can still be corrected, but it is rarely read once it has
+been answered. So each ticket is stored in encoded form, and decoded when it is needed.
 """
 
 from __future__ import annotations
@@ -15,15 +15,16 @@ from services.sla.projections.promises.deadlines import TicketHistory
 
 
 class TicketStore(Mapping[str, TicketHistory]):
-    """Tickets by id. Always set a changed ticket again: what this returns are copies."""
+    """Tickets by id. A lookup returns a copy, so assign a ticket back to the store after changing it."""
 
     def __init__(self, saved_form: tuple[Iterable[str], Iterable[bytes]] = ((), ())) -> None:
-        """Restores a store from its `saved_form`. Raises ValueError for anything else."""
+        """Restores a store from its `saved_form`. Raises ValueError if that is malformed."""
         self._tickets = dict(zip(*saved_form, strict=True))
 
     @property
     def saved_form(self) -> tuple[list[str], list[bytes]]:
-        """What a snapshot contains."""
+        """The store as it is saved in a snapshot: the ticket ids, and the encoded tickets in the same
+        order."""
         return list(self._tickets), list(self._tickets.values())
 
     def __setitem__(self, name: str, ticket: TicketHistory) -> None:

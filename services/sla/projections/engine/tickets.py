@@ -1,6 +1,6 @@
-"""Ticket events: each one changes a ticket's deadlines, its late credit, or the quota that its work uses.
+"""Applies ticket events, which change a ticket's deadlines, its late credit, or the quota that it uses.
 
-A ticket gets its instants as plain integers, which are stored faster than an `Instant`.
+Instants are stored in a ticket as plain integers, because these are encoded faster than an `Instant`.
 """
 
 from __future__ import annotations
@@ -28,10 +28,11 @@ from shared import calendar
 
 
 class Tickets:
-    """Applies ticket events to the tickets of one journal partition.
+    """Applies ticket events to the tickets of one journal partition. It has two callbacks:
 
-    `schedule` is called with a ticket's id and history whenever a `timer_at` may have changed.
-    `update_credits` is called with a subscription, a deadline whose credit may have, and the time (ms).
+    - `schedule(ticket_id, ticket)` is called whenever a `timer_at` of the ticket may have changed.
+    - `update_credits(subscription, due_at, now)` is called whenever the credit for the response deadline
+      `due_at` may have changed. Both times are in ms.
     """
 
     def __init__(
@@ -44,7 +45,8 @@ class Tickets:
         self._schedule = schedule
         self._update_credits = update_credits
         self._response_terms: dict[tuple[int, str | None, str, events.Deployment], ResponseTerms | None] = {}
-        """By the number of the terms, the plan, the zone and the deployment."""
+        """The cache of `terms_of`, by the number of the terms' version, the plan, the zone and the
+        deployment."""
         self.handlers: dict[type[Any], Callable[[Any], Sequence[EmittedEvent]]] = {
             events.TicketOpened: self._open,
             events.SeverityChanged: self._change_severity,
@@ -63,7 +65,7 @@ class Tickets:
         return self.handlers[type(event)](event)
 
     def on_due(self, name: str) -> EmittedEvent:
-        """Returns what happens when the ticket's timer is due."""
+        """Handles the timer of the ticket's first response. Returns `ResponseAtRisk` or `ResponseMissed`."""
         ticket = self._history.tickets[name]
         terms = cast(ResponseTerms, self.terms_of(ticket))  # only a deadline has a timer
         emitted = deadlines.on_due(name, ticket, terms)
@@ -71,14 +73,15 @@ class Tickets:
         return emitted
 
     def on_resolution_due(self, name: str) -> Sequence[EmittedEvent]:
-        """Returns what happens when the timer of the ticket's resolution is due."""
+        """Handles the timer of the ticket's resolution. Returns `ResolutionAtRisk` or `ResolutionMissed`."""
         ticket = self._history.tickets[name]
         emitted = self._resolve(name, ticket, ResolutionClock.on_due)
         self._save_deadline(name, ticket)
         return emitted
 
     def credit_lateness(self, name: str, ticket: TicketHistory, now: int) -> Sequence[EmittedEvent]:
-        """Returns the credits that change with how late the ticket's first response is at `now` (ms)."""
+        """Updates the credit for the ticket's late first response at `now` (ms). Returns the credit
+        events."""
         if ticket.ending is None or cast(ResponseTerms, self.terms_of(ticket)).terms.late_credit is None:
             return ()
         subscription = self._subscription(ticket)
@@ -88,7 +91,11 @@ class Tickets:
     def _resolve(
         self, name: str, ticket: TicketHistory, step: Callable[[ResolutionClock], list[EmittedEvent]]
     ) -> list[EmittedEvent]:
-        """Takes a step with the ticket's resolution deadline, if its terms have such."""
+        """Calls `step` on the ticket's `ResolutionClock`, updates the timer, and returns the events of
+        `step`.
+
+        Does nothing if the ticket's terms have no resolution times.
+        """
         if ticket.resolution is None:
             return []
         clock = ResolutionClock(name, ticket, ticket.resolution, cast(ResponseTerms, self.terms_of(ticket)))
@@ -162,7 +169,10 @@ class Tickets:
         return self.credit_lateness(event.ticket, ticket, self._history.recorded_at)
 
     def _close_or_reopen(self, event: events.TicketClosed | events.TicketReopened) -> Sequence[EmittedEvent]:
-        """Closing a ticket is no response, and reopening it starts no new wait for one."""
+        """Applies the closing or reopening of a ticket.
+
+        Closing does not count as a first response, and reopening does not start a new response deadline.
+        """
         ticket = self._ticket(event)
         if (ending := ticket.ending) is None or event.at < ending.status_at:
             return ()
@@ -216,7 +226,8 @@ class Tickets:
         return self._history.subscriptions[ticket.subscription]
 
     def terms_of(self, ticket: TicketHistory) -> ResponseTerms | None:
-        """What applies to the ticket: the terms under which it was recorded, for ever. None: no support."""
+        """Returns the support terms that the ticket got when it was recorded; None if they promise no
+        support."""
         key = ticket.terms, ticket.plan, ticket.zone, ticket.deployment
         if key not in self._response_terms:
             self._response_terms[key] = self._find_terms(ticket)

@@ -1,7 +1,7 @@
 """The timelines of all targets in one journal partition, stored compactly.
 
-Every journal partition holds the timeline of every target, and nearly all of them are short: up for months,
-reported until now. A short timeline is stored as the bytes of its snapshot and decoded when it is needed.
+Every journal partition holds the timeline of every target. Nearly all timelines are short, because most
+targets stay up for months. A short timeline is stored in encoded form, and decoded when it is needed.
 """
 
 from __future__ import annotations
@@ -17,34 +17,35 @@ from msgspec import Struct
 from services.sla.projections.measures.timeline import NEVER, Timeline
 
 MAX_PACKED: Final = 8
-"""A timeline with more changes is stored decoded: to decode a long one for each event would be slow."""
+"""A timeline with more state changes than this is stored decoded, because decoding it would be slow."""
 
 
 class _Observation(Struct, eq=False, gc=False):
-    """Up to when (ms) some targets were observed."""
+    """The instant (ms) up to which a target was observed. Several targets can share one such object."""
 
     through: int
 
 
 class TargetGroup(_Observation, eq=False, gc=False):
-    """Targets that are reported in one list, and can be observed further in one step."""
+    """Targets that are reported in one list. They share `through`, so one assignment updates all of them."""
 
     targets: Sequence[str]
-    """Empty once some of them have joined another group."""
+    """The reported list. It is emptied when a member joins another group, so that this group is not
+    reused."""
     apart: set[str]
-    """Those of the `targets` for which `through` does not hold."""
+    """The listed targets that are not members at present. The group's `through` does not apply to them."""
 
     @classmethod
     def of(cls, targets: Sequence[str]) -> TargetGroup:
-        """A group that none of its `targets` has joined yet."""
+        """Returns a new group for the list `targets`. It has no members until `extend_group` adds them."""
         return cls(-NEVER, targets, set(targets))
 
 
 class TimelineStore(Mapping[str, Timeline]):
-    """Timelines by target. Always set a changed timeline again: short ones are decoded copies."""
+    """Timelines by target. A lookup may return a copy, so assign a timeline back after changing it."""
 
     def __init__(self, saved_form: tuple[Iterable[str], Iterable[int], Iterable[Any]] = ((), (), ())) -> None:
-        """Restores a store from its `saved_form`. Raises ValueError for anything else."""
+        """Restores a store from its `saved_form`. Raises ValueError if that is malformed."""
         names, through, timelines = saved_form
         self._timelines: dict[str, bytes | Timeline] = {
             sys.intern(name): timeline if isinstance(timeline, bytes) else msgspec.convert(timeline, Timeline)
@@ -52,27 +53,34 @@ class TimelineStore(Mapping[str, Timeline]):
         }
         observation = cache(_Observation)  # most targets were observed up to the same instant
         self._observed = dict(zip(self._timelines, map(observation, through), strict=True))
-        """`Timeline.through`, which changes every hour. That in a stored timeline is out of date."""
+        """The current `Timeline.through` of each target.
+
+        It changes every hour, so it is kept apart from the stored timelines, whose own value may be out of
+        date.
+        """
 
     @property
     def saved_form(self) -> tuple[list[str], list[int], list[bytes | Timeline]]:
-        """What a snapshot contains.
+        """The store as it is saved in a snapshot: the targets' names, their `through`, and their timelines.
 
-        The names stand apart from the timelines: once read, they are interned and their memory is given back,
-        which leaves no gaps between the timelines.
+        The names are a list of their own to avoid memory fragmentation. Loading replaces them with interned
+        strings, and the freed originals would otherwise leave gaps between the timelines.
         """
         through = [each.through for each in self._observed.values()]
         return list(self._timelines), through, list(self._timelines.values())
 
     def extend_observation(self, targets: Sequence[str], through: int) -> bool:
-        """Sets up to when these targets were observed, and returns True.
+        """Records that `targets` were observed up to `through` (ms), and returns True.
 
-        Returns False and changes nothing if one of them was observed for longer before.
+        Returns False and changes nothing if any of the targets was already observed beyond `through`.
         """
         return self.extend_group(TargetGroup.of(targets), set(targets), through)
 
     def extend_group(self, group: TargetGroup, joining: set[str], through: int) -> bool:
-        """Does the same for the targets that are in `group`, and for those that are `joining` it."""
+        """Adds the `joining` targets to `group`, and records that all members were observed up to `through`.
+
+        Returns False and changes nothing if any of these targets was already observed beyond `through` (ms).
+        """
         if group.through > through:
             return False
         if joining:

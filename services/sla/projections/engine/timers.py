@@ -1,7 +1,7 @@
-"""Everything that will happen by time alone, the earliest first.
+"""The projection's timers, in a queue that returns the earliest first.
 
-Of what is due at the same instant, accounts come first in order, then subscriptions; within a subscription
-months and credits, then first responses by ticket, then the quota, then resolutions by ticket.
+Timers that are due at the same instant are ordered by account, then by subscription. Within a subscription
+the order is: months and credits, first responses (by ticket), the quota, resolutions (by ticket).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ UPTIME, DEADLINE, QUOTA, RESOLUTION = 0, 1, 2, 3
 
 
 class Timer(NamedTuple):
-    """What is due at an instant (ms); `ticket` is set for a deadline."""
+    """A timer that is due `at` an instant (ms). `ticket` is empty unless it is for a ticket's deadline."""
 
     at: int
     account: str
@@ -27,7 +27,7 @@ class Timer(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The ticket or subscription that has the timer: one of each kind at most."""
+        """The id of the ticket or subscription that owns the timer. An owner has at most one of each kind."""
         return self.ticket or self.subscription
 
 
@@ -58,7 +58,10 @@ class Timers:
         return self._current[kind].get(name)
 
     def any_due(self, now: int) -> bool:
-        """Whether a timer may be due by `now` (ms): it may also be one that was replaced or cancelled."""
+        """A quick check whether a timer is due by `now` (ms).
+
+        It can return True for a timer that has been replaced or cancelled.
+        """
         return self._heap[0][0] <= now if self._heap else False
 
     @property
@@ -72,7 +75,10 @@ class Timers:
         return None
 
     def pop_due(self, now: int) -> Iterator[TimerFields]:
-        """Removes and yields the timers that are due by `now` (ms) in order, also those set meanwhile."""
+        """Removes and yields, in order, the timers that are due by `now` (ms).
+
+        This includes timers that the caller sets during the iteration.
+        """
         heap = self._heap
         while heap and heap[0][0] <= now:
             at, _, subscription, kind, ticket = timer = heapq.heappop(heap)
