@@ -1,1 +1,1 @@
-"""What the promises are measured in: downtime, maintenance, periods, support hours and fees."""
+"""The quantities that the SLA's rules use: downtime, maintenance, periods, support hours and fees."""

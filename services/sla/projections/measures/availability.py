@@ -1,7 +1,7 @@
-"""Whether a subscription was up, down, excluded or unmeasured at each instant.
+"""Computes whether a subscription was up, down, excluded or unmeasured at each instant.
 
 A subscription is down while any of its targets is down outside of excluded maintenance. Monthly uptime and
-outages are both computed from this.
+outages are both computed from this availability.
 """
 
 from __future__ import annotations
@@ -54,11 +54,11 @@ class Availability(IntEnum):
     """Unmeasured, because nothing was reported about a target since it was last seen down."""
     EXCLUDED = 4
     EXCLUDED_DOWN = 5
-    """Excluded, and a target in maintenance was down: an outage continues through it."""
+    """A target was down during excluded maintenance. This is not downtime, but it does not end an outage."""
     NO_TARGET = 6
     DOWN = 7
     FAILING = 8
-    """Stands for failed requests: it is downtime, but no outage."""
+    """Time that represents failed requests. It counts as downtime, but is never part of an outage."""
     EXCLUDED_FAILING = 9
 
 
@@ -71,9 +71,9 @@ _BEYOND_LIMIT = {
 }
 
 Span = tuple[int, int, Availability]
-"""From one instant (ms) up to another, and the state between them."""
+"""A stretch of time with one state: (start in ms, end in ms, state)."""
 _NO_SPANS: list[Span] = []
-"""Always this one object: results are cached by the identity of the list that they were computed from."""
+"""The shared empty result. It must be a single object, because cache keys use the `id()` of span lists."""
 
 _AVAILABILITY_OF = {
     TimelineState.UP: Availability.UP,
@@ -86,7 +86,10 @@ _AVAILABILITY_OF = {
 
 
 class TermsUse(Struct, frozen=True):
-    """Whether any plan of any version of the terms has these rules. Without them, their work is skipped."""
+    """Which optional rules occur in any plan of any version of the terms.
+
+    The projection skips the computation for a rule that occurs nowhere.
+    """
 
     quarters: bool
     maintenance_limit: bool
@@ -96,7 +99,7 @@ class TermsUse(Struct, frozen=True):
     termination: bool = False
     caps: bool = False
     longer_periods: tuple[PeriodLength, ...] = ()
-    """Those of `LONGER_PERIODS` that any terms judge by."""
+    """The periods longer than a month ("year", "quarter") for which any terms promise an uptime."""
 
     @property
     def longest_period(self) -> PeriodLength:
@@ -106,8 +109,8 @@ class TermsUse(Struct, frozen=True):
 class SubscriptionView(Struct, frozen=True):
     """A subscription with the timelines and terms that its uptime and credits are computed from.
 
-    Views of the same timelines and terms can share `cache`: thousands of subscriptions can depend on the same
-    target, and all that does not depend on their prices is then computed once.
+    Views that have the same timelines and terms can share `cache`. Thousands of subscriptions can depend on
+    one target, and results that do not depend on prices are then computed only once.
     """
 
     subscription: SubscriptionHistory
@@ -139,13 +142,17 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def _plans(self) -> Hashable:
-        """Equal for subscriptions with the same plan on each day that both are in service."""
+        """A key that is equal for subscriptions with the same plan on each day on which both are in
+        service."""
         plans = self.subscription.plans
         return plans and (*plans.values, *plans.days[1:])
 
     def cache_key(self, start: int, end: int) -> Hashable:
-        """Returns a key that is equal for subscriptions with the same availability in [start, end), as long
-        as no limit of maintenance is reached, and the same terms for each month and outage in it."""
+        """Returns the key under which the availability in [start, end) is cached.
+
+        Subscriptions with equal keys have the same terms for each month and outage in that time. They also
+        have the same availability, before any limit on maintenance is applied.
+        """
         start, end = max(start, self.window_start), min(end, self.window_end)
         # The terms of the first month, quarter and year depend on the subscription's first day.
         day, terms = calendar.local_date(start, self.zone), tuple[object, ...]()
@@ -155,7 +162,7 @@ class SubscriptionView(Struct, frozen=True):
         return (start, end, terms, self._plans, *target_periods(self, start, end))
 
     def timeline(self, target: str) -> Timeline:
-        """What is known about a target. Do not change it."""
+        """Returns the target's timeline, which is empty for an unknown target. Callers must not change it."""
         if (found := self.cache.get(target)) is None:  # a store decodes it each time
             found = self.cache[target] = self.targets.get(target, _NO_TIMELINE)
         return found
@@ -171,25 +178,29 @@ class SubscriptionView(Struct, frozen=True):
         return version if plans is None else version.for_plan(plans.on(day))
 
     def terms_of(self, month: date) -> TermsVersion:
-        """The terms that apply to a month: those of its period's first day in service."""
+        """The terms for a month: those in force on the first day in service of the month's `period`."""
         has_longer = (self.cache.get(TermsUse) or self.uses).longer_periods  # every month asks: saves a call
         return self.terms_on(self.first_day(self.period(month).first if has_longer else month))
 
     def period(self, month: date) -> calendar.CalendarPeriod:
-        """The period in which a month is judged: the month itself, its quarter or its year."""
+        """The period for which a month's uptime is compared with the target: the month, its quarter or
+        year."""
         lengths = (self.cache.get(TermsUse) or self.uses).longer_periods
         return judged_period(self.terms_on, month, self.subscription.starts_on, lengths)
 
     @property
     def uses(self) -> TermsUse:
-        """Which of the costly rules any terms have."""
+        """Which optional rules, such as caps or standing windows, occur in any version of the terms."""
         uses: TermsUse | None = self.cache.get(TermsUse)
         if uses is None:
             self.cache[TermsUse] = uses = _find_uses(self.terms)
         return uses
 
     def bridge_ms(self, instant: int) -> int:
-        """The longest unmeasured time (ms) that counts as down when it begins at `instant`."""
+        """The longest gap in the measurements (ms) that counts as down if there is downtime on both sides.
+
+        `instant` is the start of the gap; the terms in force on that date set the length.
+        """
         return self.terms.bridge_hours(calendar.local_date(instant, self.zone)) * HOUR
 
 
@@ -250,7 +261,8 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
 
 
 def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
-    """Returns `spans` with the excluded downtime beyond the limit of the terms as downtime."""
+    """Applies the terms' limit on maintenance: excluded downtime beyond the limit becomes ordinary
+    downtime."""
     if not any(state in _BEYOND_LIMIT for _, _, state in spans):
         return spans
     start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
@@ -273,7 +285,7 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
 
 
 def availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
-    """The same as `availability_between`, as if any amount of maintenance could be excluded."""
+    """Like `availability_between`, but ignores the terms' limit on how much maintenance is excluded."""
     start, end = max(start, view.window_start), min(end, view.window_end)
     if start >= end:
         return _NO_SPANS
@@ -288,7 +300,7 @@ def availability_without_limit(view: SubscriptionView, start: int, end: int) -> 
 
 
 def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[int, int, tuple[str, ...]]]:
-    """Returns which targets the subscription depends on from when to when, within [start, end)."""
+    """Splits [start, end) where the subscription's targets change. Returns (start, end, targets) tuples."""
     changes = view.subscription.targets
     if len(changes.days) == 1 and start < end:
         return [(start, end, changes.values[0])]
@@ -307,10 +319,10 @@ def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[i
 def availability_outside_maintenance(
     view: SubscriptionView, start: int, end: int, names: tuple[str, ...]
 ) -> list[Span]:
-    """Returns the availability of these targets together, by the probes, and as if all maintenance and
-    the standing windows of all terms were excluded.
+    """Returns the combined availability of the targets `names`, with all possible maintenance excluded.
 
-    Unlike a subscription's own, it does not depend on the service window.
+    All announced maintenance and the standing windows of all versions of the terms are excluded. Request
+    counts and the subscription's service window are ignored.
     """
     timelines = [view.timeline(name) for name in names]
     states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
@@ -324,7 +336,7 @@ def availability_outside_maintenance(
 
 
 def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[str, ...]) -> list[Span]:
-    """The availability of these targets together, by the subscription's terms."""
+    """Returns the combined availability of the targets `names`, under the subscription's terms."""
     timelines, zone, uses = [view.timeline(name) for name in names], view.zone, view.uses
     since, until = start, end
     if has_counts := uses.requests and any(timeline.counts for timeline in timelines):
@@ -364,7 +376,11 @@ def _combine_targets(
 def _availability_at(
     instant: int, states: list[list[TimelineSpan]], excluded: list[ExcludedSpans]
 ) -> Availability:
-    """Down if any target is, else excluded if any target is, else unmeasured if any target is, else up."""
+    """Combines the targets' states at `instant` into the state of the subscription.
+
+    The subscription is down if any target is down outside of maintenance. Otherwise it is excluded if any
+    target is in maintenance, otherwise unmeasured if any target is unmeasured, and otherwise up.
+    """
     by_target = tuple([spans[bisect_right(spans, (instant, NEVER + 1)) - 1][2] for spans in states])
     return _combine_states(by_target, tuple([bool(spans) and _covers(spans, instant) for spans in excluded]))
 

@@ -1,4 +1,7 @@
-"""How much a stretch of downtime earns: by started day or by millisecond, exact until it is rounded once."""
+"""Computes the credit for downtime, by started day, by hour or by millisecond.
+
+Amounts are exact fractions until `credit_amount` rounds the total.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from shared import calendar
 from shared.terms.versions import TermsVersion
 
 DownSpan = tuple[int, int]
-"""Downtime from one instant (ms) up to another."""
+"""A stretch of downtime: (start, end), both in ms."""
 
 
 class CreditAmount(Struct, frozen=True):
@@ -43,9 +46,10 @@ def clip(spans: Iterable[DownSpan], start: int, end: int) -> list[DownSpan]:
 
 
 def by_started_day(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:
-    """Credits each started 24 hours of downtime with the daily rate of the local date on which they begin.
+    """Credits one daily rate for each started 24 hours of downtime: 30 hours earn two daily rates.
 
-    Returns hundredths of the currency unit, exact, and the lines of the calculation.
+    Each 24 hours use the rate of the local date on which they begin. Returns the exact amount in hundredths
+    of the currency unit, and one line of the credit's `calculation` for each daily rate.
     """
     exact, lines = Fraction(0), []
     counted_ms, next_day_ms = 0, 0
@@ -75,7 +79,10 @@ def by_millisecond(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fract
 def by_exact_rule(
     view: SubscriptionView, spans: list[DownSpan], rule: Exact
 ) -> tuple[Fraction, dict[str, Any]]:
-    """Credits each millisecond as many times as the rule says. Returns the last fields of the calculation."""
+    """Credits the fee for the exact length of the downtime, multiplied by `rule.times`.
+
+    Returns the exact amount in hundredths, and the fields that explain it in the credit's `calculation`.
+    """
     exact, lines = by_millisecond(view, spans)
     if rule.times == 1:
         return exact, {"days": lines}
@@ -83,7 +90,10 @@ def by_exact_rule(
 
 
 def by_hours(view: SubscriptionView, days: Iterable[date], hours: Decimal) -> tuple[Fraction, dict[str, Any]]:
-    """Credits so many 24ths of the daily rate of each date. Returns the last fields of the calculation."""
+    """Credits `hours` hours of the fee for each of `days`. An hour is a 24th of that day's daily rate.
+
+    Returns the exact amount in hundredths, and the fields that explain it in the credit's `calculation`.
+    """
     days = list(days)
     an_hour = sum((daily_rate(view.subscription, day) for day in days), Fraction(0)) * Fraction(1, 24)
     return an_hour * Fraction(hours), {
@@ -102,8 +112,11 @@ def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:
 
 
 def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
-    """What billing has to know about a credit whose period or outage ended on `last_day`, as fields of its
-    calculation: the plan, until when it must be claimed, and whether it is lost at the subscription's end."""
+    """Returns the fields of a credit's `calculation` that billing needs in order to settle the credit.
+
+    They name the plan, the last date for a claim, and whether the credit is forfeited when the subscription
+    ends. The time for a claim runs from `last_day`, on which the credit's period or outage ended.
+    """
     rules = version.terms.credits
     conditions: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
     if rules.claim is not None:
@@ -115,7 +128,8 @@ def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
 
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
-    """The daily rate of `day` in a form that a person can check: the price and the days of its term."""
+    """Returns the inputs of the daily rate of `day`, for a credit's `calculation`: the price, and the number
+    of days in the billing period."""
     price = view.subscription.prices.on(day)
     return {"date": day, "price": format_amount(price), "term_days": term_days(view.subscription, day)}
 
@@ -123,8 +137,11 @@ def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
 def credit_amount(
     exact: Fraction, terms: str, calculation: dict[str, Any], rules: CreditTerms = BUILT_IN.credits
 ) -> CreditAmount:
-    """Rounds `exact` (hundredths) half up, once; a total that is not above the minimum is 0. The calculation
-    keeps the fraction, in whole units."""
+    """Rounds the `exact` amount (hundredths) half up, and returns it as the total of a credit.
+
+    A total that is not above the terms' minimum becomes 0. The unrounded amount is added to the calculation,
+    in currency units rather than hundredths.
+    """
     total, calculation = round_half_up(exact), {**calculation, "exact": format_exact(exact)}
     if rules.minimum and 0 < total <= rules.minimum * 100:
         total, calculation["minimum"] = Amount(0), str(rules.minimum)
@@ -132,5 +149,5 @@ def credit_amount(
 
 
 def no_credit(terms: str) -> CreditAmount:
-    """The amount of a credit that is not earned, or no longer."""
+    """Returns an amount of 0, for a credit that was not earned or has to be withdrawn."""
     return CreditAmount(Amount(0), terms, {"rule": "none", "exact": "0"})

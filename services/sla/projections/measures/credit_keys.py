@@ -1,4 +1,4 @@
-"""What tells the credits of a subscription apart, and the instant that each belongs to."""
+"""Keys that identify the credits of a subscription and put them in order of time."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from shared.terms.rules import LONGER_PERIODS
 
 
 class CreditKey(NamedTuple):
-    """A credit. Keys sort by their instant, then by their id."""
+    """Identifies one credit of a subscription. Keys sort by `at`, then by the credit's id."""
 
     at: int
     """The outage's start, the ticket's deadline, or the period's last instant in service (ms)."""
     cause: CreditCause
     name: str
-    """The last part of its id: the period, or the ticket."""
+    """The last part of the credit's id: the period's name, the outage's start, or the ticket's id."""
     entry: date | int | str
-    """Its key in what `granted_like` returns."""
+    """The credit's key in the dictionary that `granted_like` returns."""
 
     @property
     def period(self) -> str:
@@ -48,7 +48,7 @@ def _uptime_key(period: CalendarPeriod, ends_on: date | None, zone: str) -> Cred
 
 
 def outage_period(start: int) -> str:
-    """The last part of the name of an outage's credit: when the outage began."""
+    """Formats an outage's `start` (ms) as the last part of its credit's id."""
     return format_instant(Instant(start))
 
 
@@ -61,7 +61,10 @@ def response_key(ticket: str, due_at: int) -> CreditKey:
 
 
 def granted_like(subscription: SubscriptionHistory, key: CreditKey) -> dict[Any, GrantedCredit]:
-    """The dictionary that has the credit once it is granted. The rare ones are created when needed."""
+    """Returns the subscription's dictionary of granted credits of the same kind as `key`.
+
+    The dictionaries for late responses, quarters and years are created on first use.
+    """
     match period_length(key.name) if key.cause == "uptime" else key.cause:
         case "response":
             subscription.response_credits = subscription.response_credits or {}

@@ -1,7 +1,8 @@
-"""Uptime by requests: a counted interval is down by the share of its requests that failed.
+"""Measures uptime by requests: if 10 % of an interval's requests failed, 10 % of the interval is downtime.
 
-That share becomes a span at the start of each piece of the interval, and the rest is up. So periods, limits
-and rules treat it like any other time, and among several targets the worst counts. It is no outage.
+The downtime is represented as a FAILING span at the start of the interval, or of each piece if the interval
+is split, and the remaining time is up. Other code can then treat it like any other downtime, except that it
+is never part of an outage. The spans of several targets overlap, so the worst target determines the result.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _starts_at, _ends_at = attrgetter("starts_at"), attrgetter("ends_at")
 
 
 def check_count(event: RequestsCounted) -> str | None:
-    """Why a count is rejected; None if it is not."""
+    """Returns the reason why the request count is invalid, or None if it is valid."""
     if event.until < event.since:
         return "a count of requests cannot end before it starts"
     return (
@@ -36,7 +37,10 @@ def check_count(event: RequestsCounted) -> str | None:
 
 
 def add_count(timeline: Timeline, event: RequestsCounted) -> int:
-    """Replaces what was counted in the event's interval. Returns its start (ms), or NEVER if it is empty."""
+    """Stores a request count in the timeline, replacing earlier counts for the same time.
+
+    Returns the start of the counted interval (ms), or NEVER if the interval is empty.
+    """
     start, end = int(event.since), int(event.until)
     if start == end:
         return NEVER
@@ -63,8 +67,11 @@ def _replace(counts: list[Count], start: int, end: int, new: list[Count]) -> Non
 def counts_between(
     timeline: Timeline, start: int, end: int, zone: str, terms_of: Callable[[date], TermsVersion]
 ) -> list[Count]:
-    """The counts that decide within [start, end), cut at dates: those of months that are measured by
-    requests, where no correction overrules them. Imported history only stands in for the probes."""
+    """Returns the request counts that determine the uptime in [start, end), split at local midnight.
+
+    A count is used only in months whose terms measure requests. An operator's correction overrides a count
+    for the same time, but imported history does not.
+    """
     counts = [
         replace(one, starts_at=since, ends_at=until)
         for one in timeline.counts[_overlapping(timeline.counts, start, end)]
@@ -80,8 +87,11 @@ def counts_between(
 def apply_counts(
     states: list[list[TimelineSpan]], counts: list[list[Count]], excluded: list[ExcludedSpans]
 ) -> list[list[TimelineSpan]]:
-    """Returns the `states` of each target with its `counts` in place of what the probes found. A piece ends
-    wherever anything changes for any of the targets."""
+    """Returns each target's `states`, with the counted intervals replaced by FAILING and UP spans.
+
+    A counted interval is first split wherever the state, count or maintenance of any target changes. Each
+    piece then gets its own share of downtime.
+    """
     edges = {edge for spans in excluded for span in spans for edge in span}
     for spans, own in zip(states, counts, strict=True):
         edges.update(edge for one in own for edge in (one.starts_at, one.ends_at))

@@ -1,4 +1,7 @@
-"""The fee that a credit or a cap is a share of: the sum of the rates of its days in service."""
+"""Computes the fee of a period, which is the sum of the rates of its days in service.
+
+Credits and caps can be a percentage of this fee.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,11 @@ from shared import calendar
 
 
 class FeePart(Struct, frozen=True):
-    """So many `days` from `first` on, each at `price` / `months` / `of_days`.
+    """A run of `days` days, starting on `first`, each of which costs `price / months / of_days`.
 
-    On the basis `days`, `months` is 1 and `of_days` are those of the billing period. On the others they are
-    the months of the billing period and the days of the calendar month.
+    With the fee basis `days`, `months` is 1 and `of_days` is the number of days in the billing period. With
+    the other bases, `months` is the length of the billing period and `of_days` is the number of days in the
+    calendar month.
     """
 
     first: date
@@ -34,19 +38,19 @@ class FeePart(Struct, frozen=True):
 
     @property
     def exact(self) -> Fraction:
-        """In hundredths of the currency unit."""
+        """The unrounded fee for these days, in hundredths of the currency unit."""
         return Fraction(self.price * self.days, self.months * self.of_days)
 
 
 def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
-    """The basis that applies: `twelfth` says nothing about monthly billing periods."""
+    """Returns the fee basis to use: `basis`, except that `twelfth` means `days` under monthly billing."""
     return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
 
 
 def fee_parts(
     subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis
 ) -> Iterator[FeePart]:
-    """The days in service within [first, end), in runs with one rate each."""
+    """Splits the days in service within [first, end) into runs of days that have the same rate."""
     day, end = max(first, subscription.starts_on), min(end, subscription.ends_on or end)
     while day < end:
         if fee_basis(subscription, basis) == "days":
@@ -63,7 +67,7 @@ def fee_parts(
 
 
 def fee_between(subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis) -> Fraction:
-    """The fee of the days in service within [first, end): hundredths, exact."""
+    """Returns the unrounded fee for the days in service within [first, end), in hundredths."""
     return sum((part.exact for part in fee_parts(subscription, first, end, basis)), Fraction(0))
 
 
@@ -76,9 +80,12 @@ def by_share(
     *,
     is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
-    """Credits the share once for each of `days`: hours of that day's rate, or a percentage of the fee of
-    `period`. With `is_monthly`, that fee is first divided by the months in service. Returns the last fields
-    of the calculation, too."""
+    """Credits `share` once for each of `days`.
+
+    The share is either a number of hours at that day's rate, or a percentage of the fee of `period`. With
+    `is_monthly`, that fee is first divided by the number of months in service. Returns the exact amount in
+    hundredths, and the fields that explain it in the credit's `calculation`.
+    """
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
@@ -94,8 +101,10 @@ def by_share(
 
 
 def for_each_block(share: Fraction, length_ms: int, minutes: int) -> tuple[Fraction, dict[str, Any]]:
-    """Credits a `share` (hundredths) for each full block of `minutes` in `length_ms`. Returns the last fields
-    of the calculation, too."""
+    """Credits the amount `share` (hundredths) once for each full block of `minutes` in `length_ms`.
+
+    Returns the exact amount, and the fields that explain it in the credit's `calculation`.
+    """
     times = length_ms // (minutes * MINUTE)
     if share * times > MAX_PRICE:  # it must not outgrow what an event and the ledger can hold
         times = max(MAX_PRICE // share, 1)

@@ -1,5 +1,7 @@
-"""Maintenance that does not count as downtime, where the terms exclude it and it was announced in time,
-up to their limit."""
+"""Determines which maintenance is excluded from downtime.
+
+Maintenance is excluded if the terms allow that and it was announced in time, up to the limit in the terms.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,8 @@ _NOT_EXCLUDED = Maintenance(excluded=False, notice_hours=0)
 
 
 def announced_time(timeline: Timeline, start: int, end: int) -> ExcludedSpans:
-    """Returns all that any terms could exclude of a target's time within [start, end) (ms)."""
+    """Returns all announced maintenance of a target within [start, end) (ms), even if it was cancelled or the
+    terms do not exclude it."""
     announced = items_since(timeline.maintenance, start, maintenance_ends)
     spans = ((max(each.starts_at, start), min(each.ends_at, end)) for _, each in announced)
     return merge_overlaps(span for span in spans if span[0] < span[1])
@@ -51,7 +54,7 @@ def excluded_time(
 
 
 def maintenance_rule(version: TermsVersion) -> Maintenance:
-    """What the terms say of maintenance. Without a promise of uptime, they exclude none."""
+    """Returns the terms' rule for maintenance. Terms without an uptime promise exclude no maintenance."""
     uptime = version.terms.uptime
     return _NOT_EXCLUDED if uptime is None else uptime.maintenance
 
@@ -65,10 +68,10 @@ class MaintenanceBudget:
         self._used_ms: Counter[tuple[str, date]] = Counter()
 
     def use(self, start: int, end: int) -> list[tuple[int, int, int]]:
-        """Excludes as much of the downtime in maintenance from `start` to `end` (ms) as the limit allows.
-        It has to be called in order of time, from the beginning of a year on.
+        """Charges the downtime in maintenance from `start` to `end` (ms) to the limit, as far as it allows.
 
-        Returns for each date when its part begins, until when that is excluded, and when it ends.
+        Calls must be made in order of time, starting at the beginning of a year. Returns one tuple (start,
+        excluded_until, end) for each local date. The time after `excluded_until` is beyond the limit.
         """
         parts = []
         for day, since, until in by_date(start, end, self._zone):

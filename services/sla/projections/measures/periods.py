@@ -1,4 +1,4 @@
-"""The period whose uptime is judged: a calendar month, or the quarter or year that contains it."""
+"""The period for which uptime is promised: a calendar month, or the quarter or year that contains it."""
 
 from __future__ import annotations
 
@@ -11,25 +11,30 @@ from shared import calendar
 
 
 def period_of(view: SubscriptionView, month: date) -> tuple[date, date]:
-    """The first date of the calendar period that `month` is judged in, and the first date after it."""
+    """Returns the first date of the uptime period that contains `month`, and the first date after the
+    period."""
     period = view.period(month)
     return period.first, period.end
 
 
 def period_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
-    """The first instant of that period and of the next one (ms)."""
+    """Returns the start and the end (ms) of the uptime period that contains `month`."""
     first, end = period_of(view, month)
     return calendar.day_start(first, view.zone), calendar.day_start(end, view.zone)
 
 
 def period_days(view: SubscriptionView, month: date) -> tuple[date, date]:
-    """The first date of that period in the service window, and the first date after its last one there."""
+    """Returns the dates [first, end) on which the subscription is in service in the uptime period that
+    contains `month`."""
     first, end = period_of(view, month)
     return view.first_day(first), min(end, view.subscription.ends_on or end)
 
 
 def idle_time(view: SubscriptionView, month: date, uptime: UptimeTerms | None) -> tuple[int, int]:
-    """The time out of service (ms) that counts as up in the month, and in its period."""
+    """Returns the time (ms) outside the service window in the month, and in the month's uptime period.
+
+    Terms with `whole_period` count this time as up. Under other terms both values are 0.
+    """
     if uptime is None or not uptime.whole_period:
         return 0, 0
     of_month, of_period = (
@@ -47,11 +52,12 @@ def has_window(view: SubscriptionView, month: date) -> bool:
 
 
 def ends_period(view: SubscriptionView, month: date) -> bool:
-    """Whether the month is the last one of its period that has a window."""
+    """Whether `month` is the last month of its period in which the subscription is in service with a
+    target."""
     return next((each for each in view.period(month).months[::-1] if has_window(view, each)), None) == month
 
 
 @lru_cache(maxsize=1_024)
 def month_name(month: date) -> str:
-    """How a month is written: "2026-11"."""
+    """Formats a month like "2026-11"."""
     return f"{month.year:04d}-{month.month:02d}"

@@ -1,4 +1,4 @@
-"""Dictionaries in ascending order, so that what concerns the present is found at their end."""
+"""Keeps dictionaries in ascending order, so that the most recent items can be read quickly from the end."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def set_by_key(items: dict[Any, V], key: Any, value: V) -> None:
 
 
 def keys_since(items: dict[K, V], first: Any) -> list[K]:
-    """Returns the keys from `first` on, of `items` in ascending order of their keys."""
+    """Returns the keys that are `first` or greater. `items` must be in ascending order of its keys."""
     return [*takewhile(first.__le__, reversed(items))][::-1]
 
 

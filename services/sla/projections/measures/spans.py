@@ -1,4 +1,4 @@
-"""Spans of time: from one instant (ms) up to another, some with a state."""
+"""Functions on spans of time. A span is (start, end) in ms, or (start, end, state)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ State = TypeVar("State")
 
 
 def join_equal(spans: Iterable[tuple[int, int, State]]) -> list[tuple[int, int, State]]:
-    """Joins neighbours with the same state, and drops empty spans. There must be no gaps between them."""
+    """Joins adjacent spans that have the same state, and drops empty spans. `spans` must have no gaps."""
     joined: list[tuple[int, int, State]] = []
     for start, end, state in spans:
         if start == end:
@@ -36,7 +36,10 @@ def clip_states(spans: list[tuple[int, int, State]], start: int, end: int) -> li
 def overlay(
     spans: Iterable[tuple[int, int, State]], parts: list[tuple[int, int]], state: State
 ) -> list[tuple[int, int, State]]:
-    """Gives `parts` another state. They ascend, and each lies within one of the `spans`."""
+    """Returns `spans` with the time in `parts` set to `state`.
+
+    `parts` must be in ascending order, and each part must lie within a single span.
+    """
     result: list[tuple[int, int, State]] = []
     remaining = parts[::-1]
     for start, end, own in spans:
@@ -60,7 +63,7 @@ def merge_overlaps(spans: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
 
 
 def by_date(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
-    """Cuts [start, end) at the ends of local dates."""
+    """Splits [start, end) at each local midnight. Yields (date, start, end) for each piece."""
     while start < end:
         day = calendar.last_date_begun(start, zone)
         until = min(end, calendar.next_day_start(day, zone))
@@ -69,7 +72,7 @@ def by_date(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
 
 
 def by_month(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
-    """Cuts [start, end) at the ends of months."""
+    """Splits [start, end) at the ends of local months. Yields (month, start, end) for each piece."""
     while start < end:
         month = calendar.month_of(calendar.local_date(start, zone))
         until = min(end, calendar.day_start(calendar.next_month(month), zone))

@@ -16,7 +16,10 @@ _hours = lru_cache(maxsize=128)(WeeklyHours)
 
 
 def standing_time(start: int, end: int, zone: str, terms_of: Callable[[date], TermsVersion]) -> ExcludedSpans:
-    """The windows within [start, end) (ms), each month by its terms. Spans may touch."""
+    """Returns the standing maintenance windows within [start, end) (ms).
+
+    Each month uses the windows of its own terms. Adjacent spans are not merged.
+    """
     return [
         span
         for month, since, until in by_month(start, end, zone)

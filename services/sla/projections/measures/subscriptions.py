@@ -40,7 +40,7 @@ class ClosedMonth(Struct, gc=False):
 
 
 class GrantedCredit(Struct, omit_defaults=True, gc=False):
-    """The last revision of a credit, its total, and the terms on which the customer gets it."""
+    """A granted credit: its latest revision, its total, and its rules for claiming and forfeiting."""
 
     revision: int
     total: Amount
@@ -49,17 +49,19 @@ class GrantedCredit(Struct, omit_defaults=True, gc=False):
 
 
 class LateTicket(Struct, frozen=True, array_like=True, gc=False):
-    """A ticket whose first response was ever missed, under terms with a credit for that."""
+    """A ticket that was at some point known to have missed its response deadline, under terms with a credit
+    for late responses."""
 
     due_at: int
     terms: int
     plan: str | None
     around_the_clock: bool
     is_missed: bool
-    """False after news of a response or a withdrawal in time."""
+    """False if it later turned out that the ticket was answered or withdrawn before its deadline."""
     is_answered: bool
     late_until: int
-    """When it was answered, closed or withdrawn, whichever was first (ms); else NEVER."""
+    """When the ticket was answered, closed or withdrawn (ms), whichever was first; NEVER if it still
+    waits."""
 
 
 class QuotaYear(Struct, gc=False):
@@ -67,15 +69,15 @@ class QuotaYear(Struct, gc=False):
 
     quota_minutes: int
     terms: str
-    """The version that applies."""
+    """The version of the terms that applies to this year."""
     used_minutes: int = 0
     minutes_by_ticket: dict[str, int] = {}
     warned_percents: list[int] = []
-    """The thresholds that were reached and are still exceeded."""
+    """The warning thresholds, in percent of the quota, that the used time has currently reached."""
 
 
 class SubscriptionHistory(Struct, gc=False):
-    """Everything known about a subscription. The dictionaries of months and credits ascend by their keys."""
+    """Everything known about a subscription. The dictionaries of months and credits are sorted by key."""
 
     account: str
     subscription: str
@@ -87,32 +89,33 @@ class SubscriptionHistory(Struct, gc=False):
     deployments: ByDate[Deployment]
     ends_on: date | None = None
     months: dict[date, ClosedMonth] = {}
-    """By the month's first day."""
+    """The closed months, by the month's first day."""
     uptime_credits: dict[date, GrantedCredit] = {}
-    """By the month's first day."""
+    """The credits for monthly uptime, by the month's first day."""
     outage_credits: dict[int, GrantedCredit] = {}
-    """By when the outage began (ms)."""
+    """The credits for long outages, by the outage's start (ms)."""
     evaluated_at: int = 0
     """When credits and quota were last computed (ms)."""
     uptime_due: int | None = None
-    """When a month closes or the service window ends next (ms)."""
+    """When the uptime timer is next due (ms), because a month closes or the service window ends."""
     quota_due: int | None = None
-    """When the quota changes next without an event (ms)."""
+    """When the quota timer is next due (ms), because a quota year begins or a new price takes effect."""
     quota_years: dict[date, QuotaYear] = {}
-    """By the year's first day."""
+    """The quota years that have been opened, by the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
     """The tickets with work done in a subscription year, by the year's first day."""
     plans: PlanHistory = None
     quarter_credits: dict[date, GrantedCredit] | None = None
-    """By the quarter's first day; None until there is one."""
+    """The credits for quarterly uptime, by the quarter's first day; None until the first is granted."""
     late_tickets: dict[str, LateTicket] | None = None
     response_credits: dict[str, GrantedCredit] | None = None
-    """By the ticket, like `late_tickets`; both are None until there is one."""
+    """The credits for late responses, by ticket id; None until the first is granted."""
     year_credits: dict[date, GrantedCredit] | None = None
-    """By the year's first day; None until there is one."""
+    """The credits for yearly uptime, by the year's first day; None until the first is granted."""
 
     def plan_on(self, day: date) -> str | None:
-        """The plan that the subscription has on `day`, whether the terms know it or not."""
+        """The name of the subscription's plan on `day`, even if the terms lack that plan; None for no
+        plan."""
         return None if self.plans is None else self.plans.on(day)
 
 
@@ -132,7 +135,7 @@ def start_subscription(event: SubscriptionStarted) -> SubscriptionHistory:
 
 
 def change_subscription(subscription: SubscriptionHistory, event: SubscriptionChanged) -> None:
-    """Applies the price, targets, deployment and plan that `event` changes on its date."""
+    """Applies the new price, targets, deployment or plan in `event`, from its `effective_on` on."""
     if isinstance(event.price, Amount):
         subscription.prices.change(event.effective_on, event.price)
     if isinstance(event.targets, tuple):
@@ -143,12 +146,12 @@ def change_subscription(subscription: SubscriptionHistory, event: SubscriptionCh
 
 
 def _intern_names(targets: tuple[str, ...]) -> tuple[str, ...]:
-    """The distinct names, each as one object in the whole process."""
+    """Returns the target names without duplicates, interned to save memory."""
     return tuple(sys.intern(target) for target in dict.fromkeys(targets))
 
 
 def share_strings(subscriptions: dict[str, SubscriptionHistory]) -> dict[str, SubscriptionHistory]:
-    """Returns decoded subscriptions with equal names and months as one object again, which saves memory."""
+    """Saves memory after a snapshot was decoded: equal names and equal monthly figures become one object."""
     figures: dict[MonthFigures, MonthFigures] = {}
     for subscription in subscriptions.values():
         targets = subscription.targets
@@ -159,12 +162,15 @@ def share_strings(subscriptions: dict[str, SubscriptionHistory]) -> dict[str, Su
 
 
 def term_days(subscription: SubscriptionHistory, day: date) -> int:
-    """How many days the term that contains `day` has."""
+    """The number of days in the billing period that contains `day`."""
     return calendar.term_length(day, subscription.starts_on, subscription.term_months)
 
 
 def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> Fraction:
-    """So many `times` the price on `day` divided by the days of its term: hundredths, exact."""
+    """Returns the unrounded daily rate of `day` in hundredths, multiplied by `times`.
+
+    The daily rate is the price on that day, divided by the number of days in its billing period.
+    """
     return Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
 
 

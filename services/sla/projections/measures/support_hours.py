@@ -1,4 +1,4 @@
-"""Support hours: Monday to Friday from 08:00 to 17:00 without holidays, or as the terms say."""
+"""Calculates with support hours. The built-in hours are Monday to Friday from 08:00 to 17:00."""
 
 from __future__ import annotations
 
@@ -18,11 +18,13 @@ Span = tuple[int, int]
 
 
 class WeeklyHours:
-    """Hours that repeat every week, except on holidays.
+    """Opening hours that repeat every week, except on holidays.
 
-    An instant is open if its local time lies in an opening interval of its local date. A minute
-    that clocks show twice counts twice, one that they skip does not count. The open spans are cached by UTC
-    day: a local date can be two separate stretches, where clocks are turned back over midnight.
+    An instant is open if its local time lies in an opening interval of its local date. When clocks are turned
+    back, the repeated time counts twice. When they are turned forward, the skipped time does not count.
+
+    The open spans are cached by UTC day rather than by local date, because a local date consists of two
+    separate stretches if clocks are turned back over midnight.
     """
 
     def __init__(self, zone_name: str, week: Week, holidays: tuple[date | HolidayHours, ...] = ()) -> None:
@@ -36,7 +38,8 @@ class WeeklyHours:
     def after(self, start: int, open_ms: int) -> int:
         """The earliest instant (ms) at which `open_ms` of open time have passed since `start`.
 
-        There always is one: `publish_terms` rejects terms with an allowance in open time and no hours.
+        The search always ends, because `publish_terms` rejects terms that promise a time in business hours
+        but have no business hours.
         """
         if open_ms <= 0:
             return start
@@ -67,14 +70,14 @@ class WeeklyHours:
         return [(max(a, start), min(b, end)) for spans in days for a, b in spans if a < end and b > start]
 
     def next_closing(self, start: int) -> int:
-        """The closing time (ms) of the first open date after that of `start`."""
+        """The closing time (ms) of the next business day after the local date of `start`."""
         zone = self._zone_name
         opened = self.after(calendar.next_day_start(calendar.local_date(start, zone), zone), 1) - 1
         day_end = calendar.next_day_start(calendar.last_date_begun(opened, zone), zone)
         return self.spans(opened, day_end)[-1][1]
 
     def _day(self, number: int) -> tuple[list[Span], int]:
-        """The open spans of UTC day `number` (days since 1970), and their length."""
+        """The open spans of UTC day `number` (days since 1970), and their total length (ms)."""
         day = self._days.get(number)
         if day is None:
             spans: list[Span] = []
@@ -101,9 +104,11 @@ class WeeklyHours:
         return self._week[(ordinal - 1) % 7] if holiday is None else holiday
 
     def _clock_changes(self, start: int, end: int) -> Iterator[int]:
-        """The instant in (start, end], at most a day, at which the zone's offset changes, to the second.
+        """Yields the instant in (start, end] at which the zone's UTC offset changes, if it does, to the
+        second.
 
-        There is one at most: since 1970 no zone has changed its offset twice within six days.
+        The range must be at most a day long. It then has at most one change: since 1970, no zone has changed
+        its offset twice within six days.
         """
         if self._offset(start) != self._offset(end):
             low, high = start // SECOND, end // SECOND
@@ -128,7 +133,7 @@ class SupportHours(WeeklyHours):
 
 
 support_hours = lru_cache(maxsize=128)(SupportHours)
-"""Shares the hours of equal terms, and with them the days that were worked out."""
+"""Returns one shared `SupportHours` for equal arguments, so that its cache of computed days is reused."""
 
 
 def _holiday(holiday: date | HolidayHours) -> tuple[date, list[Span]]:

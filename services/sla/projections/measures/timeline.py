@@ -1,8 +1,8 @@
 """A target's timeline: its state at each instant, from reported changes, corrections and maintenance.
 
-A reported state holds until the next one, and nothing is known after the last report. A short unmeasured time
-between two stretches of downtime counts as down. Corrections override everything. Times are in ms, spans
-include their start and exclude their end.
+A reported state lasts until the next reported state, and nothing is known after the last report. A short
+unmeasured gap between two stretches of downtime counts as down. Corrections override the reported states.
+Times are in ms, and spans include their start and exclude their end.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ class TimelineState(IntEnum):
     UNMEASURED = 1
     """Reported as unmeasured."""
     NO_DATA = 2
-    """Nothing was reported, not yet or no longer."""
+    """The instant lies before the target's first report or after its last report."""
     NO_DATA_SINCE_DOWN = 3
-    """Nothing was reported since the target was down: the outage has not ended."""
+    """The instant lies after the last report, in which the target was down. The outage has not ended."""
     DOWN = 4
     FAILING = 5
-    """The share of a counted interval that stands for its failed requests."""
+    """Downtime that represents the failed requests of a counted interval."""
 
 
 TimelineSpan = tuple[int, int, TimelineState]
@@ -49,7 +49,10 @@ _TIMELINE_STATE = {
 
 
 class TimelineCorrection(Struct, frozen=True, array_like=True, gc=False):
-    """A correction by an operator, made at `at`. `number` counts those of a target in the order recorded."""
+    """An operator's correction of a target's state, made at `at` (ms).
+
+    `number` is its position among the target's corrections, in the order in which they were recorded.
+    """
 
     at: int
     starts_at: int
@@ -60,7 +63,8 @@ class TimelineCorrection(Struct, frozen=True, array_like=True, gc=False):
 
 
 class PlannedMaintenance(Struct, array_like=True, gc=False):
-    """The last announcement of a maintenance, and its earliest cancellation."""
+    """A maintenance as it was last announced. If it was cancelled twice, `cancelled_at` is the earlier
+    time."""
 
     starts_at: int
     ends_at: int
@@ -69,14 +73,18 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
 
 
 class Count(Struct, frozen=True, array_like=True, gc=False):
-    """An interval of counted requests, or a part of one with the numbers of the whole."""
+    """The number of total and failed requests in an interval.
+
+    When an interval is split, each part keeps the `total` and `failed` of the whole interval.
+    """
 
     starts_at: int
     ends_at: int
     total: int
     failed: int
     whole_ms: int = 0
-    """The length of the whole, by which an explanation sums up parts."""
+    """The length (ms) of the interval before any split. A credit's explanation uses it to prorate the
+    parts."""
 
 
 class Timeline(Struct, array_like=True, gc=False):
@@ -88,13 +96,13 @@ class Timeline(Struct, array_like=True, gc=False):
     through: int = -NEVER
     """The latest instant up to which the target was observed."""
     corrections: list[TimelineCorrection] = []
-    """In ascending order of `ends_at`."""
+    """The target's corrections, in ascending order of `ends_at`."""
     maintenance: dict[str, PlannedMaintenance] = {}
-    """In ascending order of `ends_at`."""
+    """The target's announced maintenance by id, in ascending order of `ends_at`."""
     corrected_since: int | None = None
-    """The first instant that any correction is about."""
+    """The earliest `starts_at` of any correction (ms); None if there are no corrections."""
     counts: list[Count] = []
-    """Ascending, without overlaps."""
+    """The target's request counts, in order of time and without overlaps."""
 
     @property
     def observed_until(self) -> int:
@@ -119,9 +127,10 @@ class Timeline(Struct, array_like=True, gc=False):
 
 
 def record_state(timeline: Timeline, at: int, state: State) -> int:
-    """Records that `state` holds from `at` on. Returns the first instant at which the timeline may change.
+    """Records that the target is in `state` from `at` (ms) on.
 
-    Of two states reported for one instant the later one counts.
+    Returns the first instant at which the timeline may have changed. If two states are reported for the same
+    instant, the later report wins.
     """
     since = min(timeline.observed_until, at) if timeline.changed_at else at
     index = bisect_left(timeline.changed_at, at)
@@ -145,15 +154,15 @@ def extend_observation(timeline: Timeline, through: int) -> int:
 
 
 def observation_reaches_back_to(timeline: Timeline) -> int:
-    """The first instant at which the timeline may change when the target is observed further."""
+    """The earliest instant (ms) whose state can change when `extend_observation` is next called."""
     return _start_of_unmeasured(timeline, timeline.observed_until)
 
 
 def steady_until(timeline: Timeline, now: int) -> int:
-    """Until when (ms) further observation only adds time in the last state, as long as nothing is reported.
+    """Returns until when (ms) `extend_observation` would do nothing but extend the target's current state.
 
-    Returns `now` where it may do more: the target was not observed yet since its last change, correction or
-    maintenance.
+    This assumes that no other event about the target arrives. Returns `now` if the target has not been
+    observed since its last state change, correction or maintenance.
     """
     next_maintenance, disturbed_until = NEVER, timeline.corrected_until
     for maintenance in reversed(timeline.maintenance.values()):
@@ -166,7 +175,10 @@ def steady_until(timeline: Timeline, now: int) -> int:
 
 
 def _start_of_unmeasured(timeline: Timeline, since: int) -> int:
-    """Where the unmeasured time that ends at `since` began, for it may now count as down; else `since`."""
+    """Returns the start of the unmeasured gap that ends at `since` (ms), or `since` if there is no gap.
+
+    A change at `since` can turn that whole gap into downtime.
+    """
     index = bisect_left(timeline.changed_at, since)
     while index and timeline.states[index - 1] == "unmeasured":
         index -= 1
@@ -175,7 +187,7 @@ def _start_of_unmeasured(timeline: Timeline, since: int) -> int:
 
 
 def add_correction(timeline: Timeline, event: DowntimeCorrected) -> int:
-    """Overrides the state within the corrected time. Returns its start, or NEVER if it is empty."""
+    """Adds a correction to the timeline. Returns its start (ms), or NEVER if it covers no time."""
     if event.ends_at == event.starts_at:
         return NEVER
     number = len(timeline.corrections)
@@ -198,7 +210,10 @@ def maintenance_ends(_: str, maintenance: PlannedMaintenance) -> int:
 
 
 def announce_maintenance(timeline: Timeline, event: MaintenanceAnnounced) -> int:
-    """Adds a maintenance, or replaces the one with the same id. Returns the first instant that may change."""
+    """Adds a maintenance to the timeline, replacing an earlier announcement with the same id.
+
+    Returns the first instant (ms) at which the timeline may have changed.
+    """
     old = timeline.maintenance.get(event.maintenance)
     new = PlannedMaintenance(event.starts_at, event.ends_at, event.announced_at)
     insert_sorted(timeline.maintenance, event.maintenance, new, maintenance_ends)
@@ -235,7 +250,10 @@ def spans_between(
 
 
 def _reported_spans(timeline: Timeline, start: int, end: int) -> list[TimelineSpan]:
-    """The reported states around [start, end), with any unmeasured time at the edges in full length."""
+    """Returns the reported states that cover [start, end), without clipping them to that range.
+
+    An unmeasured gap at either edge is included in full, so that `_bridge` sees its real length.
+    """
     changed_at, states = timeline.changed_at, timeline.states
     if not changed_at:
         return [(start, end, TimelineState.NO_DATA)]
@@ -258,7 +276,7 @@ def _reported_spans(timeline: Timeline, start: int, end: int) -> list[TimelineSp
 
 
 def _bridge(spans: list[TimelineSpan], bridge_ms: Callable[[int], int]) -> list[TimelineSpan]:
-    """Turns short unmeasured time between downtime into downtime."""
+    """Turns each unmeasured gap into downtime if it is short enough and has downtime on both sides."""
     bridged = list(spans)
     for index in range(1, len(spans) - 1):
         start, end, state = spans[index]
@@ -269,7 +287,7 @@ def _bridge(spans: list[TimelineSpan], bridge_ms: Callable[[int], int]) -> list[
 
 
 def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -> Iterator[TimelineSpan]:
-    """Applies `corrections`: of those that cover an instant, the last one in the list counts."""
+    """Applies `corrections` to `spans`. Where corrections overlap, the last one in the list wins."""
     edges = sorted({edge for each in corrections for edge in (each.starts_at, each.ends_at)})
     waiting = sorted(((each.starts_at, -rank) for rank, each in enumerate(corrections)), reverse=True)
     begun: list[int] = []  # a heap with the one that counts on top: imported history has thousands
