@@ -1,1 +1,1 @@
-"""The promises of an SLA page, each in the file named after it."""
+"""The rules for the promises that an SLA can make, with one module for each kind of promise."""

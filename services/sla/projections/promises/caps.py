@@ -1,7 +1,8 @@
-"""Caps: the most that is credited for an outage, in a period, in a billing period, or in twelve months.
+"""Caps limit the credits for one outage, one uptime period, one billing period, or twelve months.
 
-Each credit belongs to one instant. In that order each gets what remains under the caps of its own terms, so a
-later credit never lowers an earlier one, and the order in which events arrive does not matter.
+Each credit is dated by one instant, `CreditKey.at`. Credits are capped in order of these instants: each gets
+at most what the earlier credits have left under the caps of its own terms. So a later credit never lowers an
+earlier credit, and the order in which events arrive does not matter.
 """
 
 from __future__ import annotations
@@ -30,7 +31,10 @@ _OUTAGE_DAYS = 30
 def apply_caps(
     view: SubscriptionView, earned: dict[CreditKey, CreditAmount]
 ) -> dict[CreditKey, CreditAmount]:
-    """Returns the `earned` credits within their caps, in order. Other credits count as they were granted."""
+    """Returns the `earned` credits in order of time, each reduced to fit its caps.
+
+    Granted credits that are not in `earned` also use up the caps, with their current totals.
+    """
     totals = {key: granted.total for key, granted in granted_credits(view)}
     capped: dict[CreditKey, CreditAmount] = {}
     instants, sums = list[int](), [0]
@@ -48,7 +52,11 @@ def apply_caps(
 def _within_caps(
     view: SubscriptionView, key: CreditKey, amount: CreditAmount, instants: list[int], sums: list[int]
 ) -> CreditAmount:
-    """`instants` are those of the credits before this one, and `sums` their running total."""
+    """Returns `amount`, reduced to what the earlier credits have left under each of its caps.
+
+    `instants` has the `at` of each earlier credit, and `sums[n]` is the total of the first n of these
+    credits.
+    """
     capped = amount
     for cap in amount.rules.caps:
         if cap.per == "outage" and key.cause != "outage":
@@ -66,8 +74,12 @@ def _within_caps(
 def cap_on(
     view: SubscriptionView, cap: Cap, basis: FeeBasis, day: date
 ) -> tuple[date, Amount, dict[str, Any]]:
-    """The cap for a credit of the local date `day`: the first date of its fee, its amount, and how that is
-    calculated. A percentage is of the fee in [from, until), so many `times`."""
+    """Computes `cap` for a credit that is dated on the local date `day`.
+
+    Returns the first date of the range whose fee the cap is based on, the cap's amount, and the fields that
+    explain it in the credit's `calculation`. In these fields, a percentage refers to the fee for the dates
+    [`from`, `until`), multiplied by `times`.
+    """
     subscription, month, times = view.subscription, calendar.month_of(day), Fraction(1)
     if cap.per == "outage":
         first, end, rate_day = day - _OUTAGE_DAYS * _DAY, day, day

@@ -1,7 +1,7 @@
 """First-response deadlines: when a ticket is due, at risk, missed, answered in time or late.
 
-The terms, the plan and the deployment that were known when the ticket was recorded apply to it for ever.
-Under terms without support it has no deadline.
+A ticket permanently keeps the terms, plan and deployment that were known when it was recorded. If these terms
+promise no support, the ticket has no deadline.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _RANK: dict[str, int] = {"limited": 0, "moderate": 1, "serious": 2, "down": 3}
 
 
 class ResponseTerms(Struct, frozen=True):
-    """What applies to a ticket: a version of the support terms, its support hours, and the deployment."""
+    """The rules for a ticket's deadlines: its support terms, their support hours, and its deployment."""
 
     version: str
     terms: SupportTerms
@@ -37,8 +37,11 @@ class ResponseTerms(Struct, frozen=True):
     deployment: Deployment
 
     def due(self, start: int, severity: Severity, rows: FirstResponseTerms | None = None) -> tuple[int, int]:
-        """Returns when a wait that begins at `start` is due, and when it is at risk (ms); NEVER without a
-        deadline. `rows` are the allowances for a resolution; None stands for the first response."""
+        """Returns the deadline for a wait that begins at `start`, and when the deadline is at risk (all ms).
+
+        Both are NEVER if `severity` has no deadline. For a resolution deadline, pass the terms' resolution
+        times as `rows`. Without `rows`, the first-response times apply.
+        """
         out_of_hours = None if rows else self._out_of_hours(start, severity)
         written = out_of_hours or self._allowance(rows or self.terms.first_response, severity)
         if written is None:
@@ -53,11 +56,15 @@ class ResponseTerms(Struct, frozen=True):
         return self.hours.after(start, allowance), self.hours.after(start, at_risk)
 
     def runs_around_the_clock(self, start: int, severity: Severity) -> bool:
-        """Whether the wait for a first response that begins at `start` (ms) runs in elapsed time."""
+        """Whether a response deadline that runs from `start` (ms) counts all hours, not just business
+        hours."""
         return severity in self.terms.always_open or self._out_of_hours(start, severity) is not None
 
     def _out_of_hours(self, start: int, severity: Severity) -> str | None:
-        """The allowance that replaces the ordinary one because support is closed at `start` (ms), if any."""
+        """Returns the terms' `out_of_hours` response time if support is closed at `start` (ms).
+
+        Returns None if support is open then, or if the terms have no such time for `severity`.
+        """
         if (rows := self.terms.out_of_hours) is None or self.hours.between(start, start + 1):
             return None
         return self._allowance(rows, severity)
@@ -77,7 +84,7 @@ class WorkEntry(Struct, array_like=True, gc=False):
 
 
 class Resolution(Struct, array_like=True, gc=False):
-    """The deadline for closing a ticket. The fields mean what they do for its first response."""
+    """The deadline for closing a ticket. Fields named like those of `TicketHistory` have the same meaning."""
 
     due_at: int = NEVER
     at_risk_at: int = NEVER
@@ -89,17 +96,20 @@ class Resolution(Struct, array_like=True, gc=False):
 
 
 class TicketEnding(Struct, array_like=True, gc=False):
-    """When a ticket was answered, withdrawn and closed (ms), in whichever order that was told; else NEVER."""
+    """When a ticket was answered, withdrawn and closed (ms); NEVER for whatever has not happened.
+
+    The values do not depend on the order in which the events arrived.
+    """
 
     answered_at: int = NEVER
     withdrawn_at: int = NEVER
     closed_at: int = NEVER
     status_at: int = -NEVER
-    """When it was last closed or reopened."""
+    """When the ticket was last closed or reopened (ms)."""
 
 
 class TicketHistory(Struct, array_like=True, gc=False):
-    """A ticket's history so far. Only account, kind and work matter for a ticket that is not covered."""
+    """A ticket's history so far. If no subscription covers it, only `account`, `kind` and `work` matter."""
 
     account: str
     subscription: str
@@ -109,43 +119,47 @@ class TicketHistory(Struct, array_like=True, gc=False):
     received_at: int
     deployment: Deployment = "cloud"
     terms: int = 0
-    """The number of the version of the terms that applies."""
+    """The `number` of the version of the terms that applies to the ticket."""
     due_at: int = 0
-    """NEVER where the terms give its severity no deadline."""
+    """The deadline for the first response (ms); NEVER if the ticket's severity has no deadline."""
     at_risk_at: int = 0
     revision: int = 0
-    """That of the deadline; 0 if there never was one."""
+    """The revision number of the response deadline; 0 if the ticket never had a deadline."""
     risks_published: tuple[int, ...] = ()
     """Each `due_at` for which `ResponseAtRisk` was emitted."""
     missed: bool = False
     withdrawn: bool = False
     response_at: int | None = None
-    """The earliest response."""
+    """When the earliest response was sent (ms); None if there has been no response."""
     work: dict[str, WorkEntry] = {}
     timer_at: int | None = None
-    """When the ticket is next at risk or missed (ms), unless something happens before."""
+    """When the response deadline will next become at risk or missed (ms); None if no timer is running."""
     plan: str | None = None
     zone: str = BUILT_IN.zone
-    """That of the terms when the ticket was recorded: the first published terms may choose another."""
+    """The terms' time zone when the ticket was recorded. The first published terms can change the zone."""
     around_the_clock: bool = False
-    """Whether the allowance that gave `due_at` runs in elapsed time."""
+    """Whether the response deadline counts all hours, not just business hours."""
     ending: TicketEnding | None = None
-    """Only under terms with a late credit or resolution times."""
+    """When the ticket was answered, withdrawn or closed; None unless its terms have a late credit or
+    resolution times."""
     resolution: Resolution | None = None
 
     @property
     def has_deadline(self) -> bool:
-        """Whether its first response has a deadline."""
+        """Whether the ticket has a deadline for its first response."""
         return self.revision > 0 and self.due_at < NEVER
 
     @property
     def waiting(self) -> bool:
-        """Whether a first response is still awaited in time."""
+        """Whether the response deadline is still running: the ticket is not answered, missed or withdrawn."""
         return self.has_deadline and self.response_at is None and not self.missed and not self.withdrawn
 
 
 def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue:
-    """Gives a covered ticket its first deadline. The event is to be emitted only if it `has_deadline`."""
+    """Sets the response deadline of a new covered ticket, and returns its `ResponseDue`.
+
+    The caller must emit the event only if `ticket.has_deadline` is true afterwards.
+    """
     ticket.due_at, ticket.at_risk_at = terms.due(ticket.received_at, ticket.severity)
     ticket.around_the_clock = terms.runs_around_the_clock(ticket.received_at, ticket.severity)
     ticket.revision = 1 if ticket.due_at < NEVER else 0
@@ -156,7 +170,7 @@ def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -
 def change_severity(
     name: str, ticket: TicketHistory, terms: ResponseTerms | None, severity: Severity, at: int
 ) -> list[ResponseDue | DeadlineLifted]:
-    """Changes the severity, and the deadline with it while a response is awaited."""
+    """Changes the ticket's severity at `at` (ms), and moves the deadline if the ticket awaits a response."""
     before, ticket.severity = ticket.severity, severity
     if severity == before or not ticket.covered or terms is None:
         return []
@@ -190,11 +204,11 @@ def move_deadline(
     before: Severity,
     at: int,
 ) -> bool:
-    """Moves a deadline of a ticket that had another severity `before` an instant. Returns whether it did.
+    """Moves `deadline` after the ticket's severity changed from `before` at `at` (ms).
 
-    A higher severity makes it due after the new allowance from the change on, a lower one after the new
-    allowance from the receipt on. The first never moves the deadline later, the second never earlier. A
-    change after the deadline does not move it.
+    If the severity rose, the new time runs from the change, and the deadline can only move earlier. If the
+    severity fell, the new time runs from the ticket's receipt, and the deadline can only move later. A change
+    after the deadline has no effect. Returns whether the deadline moved.
     """
     if at > deadline.due_at:
         return False
@@ -208,7 +222,10 @@ def move_deadline(
 def record_response(
     name: str, ticket: TicketHistory, terms: ResponseTerms | None, at: int
 ) -> list[ResponseMet | ResponseLate]:
-    """Records a response sent at `at` (ms). The earliest of several counts, and none after a withdrawal."""
+    """Records a response that was sent at `at` (ms), and returns `ResponseMet` or `ResponseLate`.
+
+    Only the earliest response counts. A response that is recorded after the ticket's withdrawal is ignored.
+    """
     if not ticket.covered or terms is None or ticket.withdrawn:
         return []
     if ticket.response_at is not None and at >= ticket.response_at:
@@ -225,20 +242,23 @@ def record_response(
 
 
 def withdraw(ticket: TicketHistory) -> None:
-    """Ends the wait. A deadline that was missed before stays missed."""
+    """Marks the ticket as withdrawn and stops its timer. A deadline that was already missed stays missed."""
     ticket.withdrawn = True
     ticket.timer_at = None
 
 
 def on_due(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseAtRisk | ResponseMissed:
-    """Returns what happens at the ticket's `timer_at`: its deadline is at risk, or missed."""
+    """Handles the ticket's timer, and returns the event that its deadline is now at risk, or missed."""
     event = ResponseMissed if pass_timer(ticket) else ResponseAtRisk
     _set_timer(ticket, terms)
     return event(ticket.account, ticket.subscription, name, Instant(ticket.due_at), POSITION_PENDING)
 
 
 def pass_timer(deadline: TicketHistory | Resolution) -> bool:
-    """Puts a deadline at risk, or misses one that was. Returns whether it is missed."""
+    """Advances a deadline whose timer is due: first to "at risk", the next time to "missed".
+
+    Returns whether the deadline is now missed.
+    """
     deadline.missed = deadline.due_at in deadline.risks_published
     if not deadline.missed:
         deadline.risks_published += (deadline.due_at,)
@@ -246,7 +266,7 @@ def pass_timer(deadline: TicketHistory | Resolution) -> bool:
 
 
 def next_timer(deadline: TicketHistory | Resolution, terms: ResponseTerms) -> int | None:
-    """When a deadline that is still open is next at risk or missed (ms)."""
+    """When a running deadline will next become at risk or missed (ms); None if there is no deadline."""
     if deadline.due_at in deadline.risks_published:  # what was done in time may be recorded a little later
         return deadline.due_at + terms.terms.news_grace_minutes * MINUTE + 1
     return deadline.at_risk_at if deadline.due_at < NEVER else None

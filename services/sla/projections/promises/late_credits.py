@@ -1,7 +1,8 @@
 """Credits for late first responses, by the terms under which each ticket was recorded.
 
-A credit is concluded at the response. Until then the ticket counts as late up to the end of the last month
-that has closed, or of the service window. That holds under terms without an uptime promise, too.
+The credit is granted when the response is sent. While a ticket is unanswered, its delay is credited up to the
+end of the last closed month, or up to the end of the service window once that has passed. Terms without an
+uptime promise close no months, so under them the end of each calendar month is used.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from shared.terms.versions import TermsVersion
 def note_lateness(
     subscription: SubscriptionHistory, name: str, ticket: TicketHistory, ending: TicketEnding
 ) -> bool:
-    """Notes in the subscription how late a ticket is. Returns whether that is news."""
+    """Updates the ticket's entry in `subscription.late_tickets`. Returns whether the entry changed."""
     tickets = subscription.late_tickets or {}
     waited_until = min(ending.answered_at, ending.withdrawn_at)
     is_missed = ticket.missed if waited_until == NEVER else waited_until > ticket.due_at
@@ -52,7 +53,7 @@ def note_lateness(
 
 
 def late_credits(view: SubscriptionView, start: int, now: int) -> dict[CreditKey, CreditAmount]:
-    """What the tickets that were due from `start` on have earned by `now` (both in ms)."""
+    """Returns the credits, as of `now`, of the late tickets that were due at `start` or later (both ms)."""
     earned: dict[CreditKey, CreditAmount] = {}
     judged_until, tickets = _judged_until(view, now), view.subscription.late_tickets or {}
     misses: dict[str, date] = {}  # those that count towards the next credit for repeated misses
@@ -107,8 +108,11 @@ def _terms_of(view: SubscriptionView, ticket: LateTicket) -> tuple[TermsVersion,
 
 
 def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
-    """The earliest deadline (ms) whose credit can change as the time after `judged_until` is judged, or
-    NEVER."""
+    """Returns the earliest missed deadline (ms) of an unanswered ticket whose credit can still change.
+
+    The delay up to `judged_until` (ms) is assumed to be credited already. Returns NEVER if there is no such
+    ticket.
+    """
     deadlines = (
         ticket.due_at
         for ticket in (view.subscription.late_tickets or {}).values()
@@ -120,13 +124,16 @@ def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
 
 
 def growing_since(view: SubscriptionView) -> int:
-    """The earliest deadline (ms) whose credit can still grow by time alone, or NEVER."""
+    """The earliest missed deadline (ms) whose credit can still grow just because time passes, or NEVER."""
     now = view.subscription.evaluated_at
     return unanswered_since(view, _judged_until(view, now)) if now < view.window_end else NEVER
 
 
 def next_conclusion(view: SubscriptionView) -> int:
-    """The next instant (ms) at which a month closes, whether it has an uptime or not."""
+    """When the credits of unanswered tickets are next updated (ms).
+
+    This is the next closing time of a month, even if that month has no uptime promise.
+    """
     earliest, month = NEVER, _first_open_month(view, view.subscription.evaluated_at)
     while month_bounds(view, month)[1] < earliest:
         earliest, month = min(earliest, closes_at(view, month)), calendar.next_month(month)
@@ -138,7 +145,7 @@ def _judged_until(view: SubscriptionView, now: int) -> int:
 
 
 def _first_open_month(view: SubscriptionView, now: int) -> date:
-    """The month after the last one whose time to close has come."""
+    """Returns the month that follows the latest month whose closing time has passed at `now` (ms)."""
     month = calendar.month_of(calendar.local_date(now, view.zone))
     while closes_at(view, month) > now:
         month = calendar.add_months(month, -1)

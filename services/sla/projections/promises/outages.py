@@ -1,6 +1,7 @@
-"""Outages, how much of each counts, and the credit for each one that is long enough for one of its own.
+"""Finds outages, determines how much of each outage counts, and computes the credits for long outages.
 
-An outage is a stretch of downtime. Excluded maintenance may interrupt its downtime without ending it.
+An outage is a stretch of downtime. It continues through excluded maintenance if the target stays down, but
+the time in maintenance does not count as downtime.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from shared.terms.versions import TermsVersion
 
 
 class Outage(Struct, frozen=True):
-    """Its downtime in ascending order, and whether it has ended."""
+    """An outage: its down spans in order of time, and whether it has ended."""
 
     down_spans: list[DownSpan]
     ended: bool
@@ -47,10 +48,11 @@ _CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, *DOWN_STATES)
 
 
 def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
-    """Returns every outage in `spans`. These must begin outside of any outage and end after everything known.
+    """Returns every outage in `spans`.
 
-    An outage has ended once something other than excluded maintenance was reported after it, or once the
-    service window is over.
+    `spans` must not begin in the middle of an outage, and must extend beyond the last report. An outage has
+    ended once a state other than excluded maintenance was reported after it, or once the service window is
+    over.
     """
     outages: list[Outage] = []
     down_spans: list[DownSpan] = []
@@ -69,17 +71,17 @@ def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
 
 
 def _has_ended(after: list[Span]) -> bool:
-    """Whether the outage right before `after` has ended."""
+    """Whether an outage has ended, given the spans that come `after` its last downtime."""
     if after and after[0][2] not in _INCONCLUSIVE_STATES:
         return True
     return any(state in _CONCLUSIVE_STATES for _, _, state in after)
 
 
 def down_spans_to_credit(outages: list[Outage], closed_until: int | None) -> list[list[DownSpan]]:
-    """The downtime of each outage that credits are computed from.
+    """Returns, for each outage, the down spans that can be credited so far.
 
-    That is all of it once the outage has ended. While it lasts, only closed months count: the downtime up to
-    `closed_until` (ms), the end of the last one.
+    An outage that has ended is returned in full. An ongoing outage is cut off at `closed_until` (ms), the end
+    of the last closed month, and is left out if no month has closed.
     """
     result = []
     for outage in outages:
@@ -91,8 +93,11 @@ def down_spans_to_credit(outages: list[Outage], closed_until: int | None) -> lis
 
 
 def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list[DownSpan]:
-    """What counts of an outage, by the terms of the day on which it began: nothing of one that is shorter
-    than their minimum, and of another the whole steps from its start. The rest is up time."""
+    """Returns the part of an outage that counts as downtime, by the terms of the day on which it began.
+
+    An outage shorter than `min_outage_minutes` does not count at all. Any other outage is cut at its end to a
+    multiple of `step_minutes`: with a step of 5, an outage of 13 minutes counts as its first 10 minutes.
+    """
     uptime = terms_of_outage(view, down_spans[0][0]).terms.uptime
     if uptime is None or not (uptime.min_outage_minutes or uptime.step_minutes):
         return down_spans
@@ -106,7 +111,7 @@ def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list
 
 
 def is_long(view: SubscriptionView, down_spans: list[DownSpan]) -> bool:
-    """Whether an outage is longer than the terms of the day on which it began allow without credit."""
+    """Whether an outage is long enough for a credit of its own, by the terms of the day on which it began."""
     rule = terms_of_outage(view, down_spans[0][0]).terms.outage
     return is_long_outage(total_ms(down_spans), rule)
 
@@ -119,8 +124,11 @@ def terms_of_outage(view: SubscriptionView, start: int) -> TermsVersion:
 def outage_credit(
     view: SubscriptionView, down_spans: list[DownSpan], ended_at: int | None = None
 ) -> CreditAmount:
-    """The credit that a long outage earns. Where the step has cut it short, the time to claim it runs from
-    when it really `ended_at` (ms)."""
+    """Computes the credit for a long outage.
+
+    If `step_minutes` has shortened `down_spans`, pass the outage's real end as `ended_at` (ms), because the
+    time to claim the credit runs from the real end.
+    """
     version = terms_of_outage(view, down_spans[0][0])
     rule = version.terms.outage
     assert rule is not None  # noqa: S101 - or the outage would not be long

@@ -1,10 +1,11 @@
-"""The support quota: an hour for each full CHF 1,000 a year, and warnings before it is used up.
+"""The support quota: the support hours included in each subscription year, and warnings as they are used.
 
-What a year's quota is, and how much of it is used, follows from history and terms. Where that differs from
-what was published before, an event says so.
+The built-in terms include one hour for each full CHF 1,000 of the annual price. The quota and the used time
+depend only on the history and the terms. When either differs from its published value, an event is emitted.
 
-A year has the terms and the plan of its first day. If they have no quota, it is not opened. If it is open
-already, it is restated with zeros: no quota, no work that counts, and no warning.
+A year uses the terms and the plan of its first day, and is not opened if these have no quota. If a later
+change removes the quota of a year that is already open, its quota and used time are set to 0 and its warnings
+are withdrawn.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestore
 _MONTHS = 12
 _DAY = timedelta(days=1)
 _MAX_HOURS = 10_000_000
-"""More than a thousand years; the minutes still fit every database."""
+"""The upper limit of a quota. It is over a thousand years, yet small enough to store as 32-bit minutes."""
 
 
 def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions | None = None) -> int | None:
@@ -48,7 +49,8 @@ def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions 
 def on_due(
     subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], terms: TermsVersions, due: int
 ) -> list[QuotaEvent]:
-    """Returns what happens at `due` (ms): a year opens, or a higher price applies."""
+    """Handles the quota timer at `due` (ms): opens the next year, or applies a new price. Returns the
+    events."""
     now = subscription.evaluated_at = max(subscription.evaluated_at, due)
     next_year, today = _next_year(subscription, terms), calendar.last_date_begun(now, terms.zone)
     if next_year is None or next_year > today:
@@ -69,7 +71,10 @@ def update_quota(
     since: date,
     now: int,
 ) -> list[QuotaEvent]:
-    """Returns what differs at `now` (ms) after price, plan, terms or service window changed from `since`."""
+    """Recomputes the open quota years at `now` (ms), and returns an event for each difference.
+
+    Call it after the price, the plan, the terms or the service window changed from the date `since` on.
+    """
     events: list[QuotaEvent] = []
     today = calendar.last_date_begun(now, terms.zone)
     for starts_on, year in sorted(subscription.quota_years.items()):
@@ -89,7 +94,10 @@ def update_quota(
 
 
 def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], zone: str) -> None:
-    """Finds the year of all work again after the time zone changed, for `update_quota` to count it there."""
+    """Assigns all logged work to its quota year again, after the terms' time zone changed.
+
+    Work near midnight can fall into another year. The caller must then call `update_quota` to recount it.
+    """
     for name in [name for names in subscription.worked_tickets.values() for name in names]:
         for entry in tickets[name].work.values():
             starts_on = _year_of(subscription, calendar.local_date(entry.at, zone))
@@ -99,7 +107,10 @@ def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketH
 def reclassify_ticket(
     subscription: SubscriptionHistory, name: str, ticket: TicketHistory, terms: TermsVersions
 ) -> list[QuotaEvent]:
-    """Returns what changes with the kind of a ticket: all work on it counts now, or none does."""
+    """Recounts a ticket's work after its kind changed, and returns the resulting events.
+
+    Only work on tickets of the kind `account` uses the quota.
+    """
     events: list[QuotaEvent] = []
     years = _minutes_by_year(subscription, ticket, terms)
     for starts_on in sorted(years.keys() & subscription.quota_years.keys()):
@@ -116,7 +127,10 @@ def record_work(
     after: WorkEntry,
     terms: TermsVersions,
 ) -> list[QuotaEvent]:
-    """Returns what changes when a work entry becomes `after`; `before` is None for a new entry."""
+    """Updates the used quota after a work entry was added or corrected, and returns the resulting events.
+
+    `before` is the entry before the correction, or None for a new entry.
+    """
     starts_on, minutes = count_work(subscription, after, terms)
     subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
@@ -134,8 +148,10 @@ def record_work(
 
 
 def count_work(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
-    """The first day of the year in which the work was done, and its minutes: 0 after the service window, and
-    in a year without a quota."""
+    """Returns the first day of the quota year in which the work was done, and the minutes that count.
+
+    No minutes count for work after the end of the service window, or in a year without a quota.
+    """
     day = calendar.local_date(entry.at, terms.zone)
     starts_on = _year_of(subscription, day)
     if _has_ended(subscription, day) or _terms_of(subscription, starts_on, terms) is None:
@@ -146,7 +162,7 @@ def count_work(subscription: SubscriptionHistory, entry: WorkEntry, terms: Terms
 def _add_minutes(
     subscription: SubscriptionHistory, starts_on: date, name: str, minutes: int, terms: TermsVersions
 ) -> list[QuotaEvent]:
-    """Counts `minutes` more as used by the ticket, if the year is open."""
+    """Adds `minutes` to the ticket's use of the quota year `starts_on`, if that year has been opened."""
     year = subscription.quota_years.get(starts_on)
     if year is None or not minutes:
         return []
@@ -157,7 +173,8 @@ def _add_minutes(
 def _recount(
     subscription: SubscriptionHistory, starts_on: date, name: str, ticket: TicketHistory, terms: TermsVersions
 ) -> list[QuotaEvent]:
-    """Counts all work on a ticket again."""
+    """Recomputes how many minutes of the quota year `starts_on` the ticket uses, from all its work
+    entries."""
     minutes = _minutes_by_year(subscription, ticket, terms).get(starts_on, 0)
     return _set_minutes(subscription, starts_on, name, minutes)
 
@@ -165,7 +182,7 @@ def _recount(
 def _minutes_by_year(
     subscription: SubscriptionHistory, ticket: TicketHistory, terms: TermsVersions
 ) -> dict[date, int]:
-    """The minutes that the ticket uses of each year in which work on it was done."""
+    """Returns the minutes of quota that the ticket uses, by the first day of each year with work on it."""
     years: dict[date, int] = {}
     for entry in ticket.work.values():
         starts_on, minutes = count_work(subscription, entry, terms)
@@ -176,7 +193,7 @@ def _minutes_by_year(
 def _set_minutes(
     subscription: SubscriptionHistory, starts_on: date, name: str, minutes: int
 ) -> list[QuotaEvent]:
-    """Counts `minutes` of the year as used by the ticket; returns the event, if that is a change."""
+    """Sets the ticket's use of the quota year to `minutes`. Returns a `QuotaUsed` if the value changed."""
     year = subscription.quota_years[starts_on]
     before = year.minutes_by_ticket.get(name, 0)
     if minutes == before:
@@ -188,7 +205,11 @@ def _set_minutes(
 
 
 def _warnings(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> list[QuotaEvent]:
-    """Warns once when a threshold is reached. Falling below it again withdraws the warning and re-arms it."""
+    """Returns a `QuotaWarned` for each threshold that the used time has newly reached.
+
+    If the used time falls below a threshold again, a `QuotaRestored` is returned, and the threshold can cause
+    another warning later.
+    """
     events: list[QuotaEvent] = []
     year = subscription.quota_years[starts_on]
     used, quota = year.used_minutes, year.quota_minutes
@@ -217,9 +238,9 @@ def _thresholds(warn_percent: tuple[int, ...]) -> tuple[int, ...]:
 def _quota(
     subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions, today: date
 ) -> tuple[int, str]:
-    """Returns the year's quota (minutes) and the version of its terms: those in force on its first day.
+    """Returns the year's quota in minutes, and the version of the terms in force on the year's first day.
 
-    The highest price that applied on any day of the year up to today counts.
+    The quota is based on the highest price that applied on any day of the year up to `today`.
     """
     version, promised = terms.on(starts_on).version, _terms_of(subscription, starts_on, terms)
     if promised is None or (price_of_hour := promised.price_of_hour(subscription.currency)) is None:
@@ -238,14 +259,16 @@ def _quota(
 
 
 def _terms_of(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> QuotaTerms | None:
-    """What is promised for the year that begins on `starts_on`."""
+    """Returns the quota terms for the year that begins on `starts_on`; None if that year has no quota."""
     quota = terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
     return None if quota and quota.per_hour and subscription.currency not in quota.per_hour else quota
 
 
 def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date | None:
-    """The first day of the first year that has a quota and is not open yet, counted from the original
-    `starts_on`."""
+    """Returns the first day of the earliest year that has a quota and is not open yet, or None.
+
+    Years begin on the anniversaries of the subscription's `starts_on`.
+    """
     number = 0
     while not _has_ended(subscription, day := calendar.term_start(subscription.starts_on, _MONTHS, number)):
         if day not in subscription.quota_years:
@@ -258,7 +281,7 @@ def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date 
 
 
 def _last_change(subscription: SubscriptionHistory, terms: TermsVersions) -> date:
-    """The date from which terms and plan stay as they are."""
+    """Returns the latest date on which a version of the terms or a change of plan takes effect."""
     plan_days = subscription.plans.days if subscription.plans else []
     return max([terms.on(date.max).effective_on, *plan_days])
 

@@ -1,5 +1,7 @@
-"""Resolution deadlines: by when a ticket has to be closed. They run like those of the first response, never
-pause, and earn no credit."""
+"""Resolution deadlines: by when a ticket has to be closed.
+
+They are calculated like first-response deadlines. They never pause, and missing one earns no credit.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ from services.sla.projections.promises.deadlines import (
 
 
 class ResolutionClock:
-    """Changes the `resolution` of a ticket. Each method returns the events that say so."""
+    """Updates a ticket's resolution deadline. The methods return the events to emit for each change."""
 
     def __init__(self, name: str, ticket: TicketHistory, state: Resolution, terms: ResponseTerms) -> None:
         self._ticket, self._state, self._terms = ticket, state, terms
@@ -32,7 +34,8 @@ class ResolutionClock:
         return self._announce()
 
     def change_severity(self, before: Severity, at: int) -> list[EmittedEvent]:
-        """Moves the deadline of an open ticket that had another severity `before` an instant (ms)."""
+        """Moves an open ticket's resolution deadline after its severity changed from `before` at `at`
+        (ms)."""
         state, terms = self._state, self._terms
         if not self._is_waiting or before == self._ticket.severity:
             return []
@@ -43,7 +46,12 @@ class ResolutionClock:
         return self._announce()
 
     def close(self, at: int) -> list[EmittedEvent]:
-        """Gives the verdict on a ticket that was closed `at` an instant (ms), or withdraws it: NEVER."""
+        """Records that the ticket was closed at `at` (ms), and decides whether it met its resolution
+        deadline.
+
+        For a reopened ticket, `at` is NEVER: the earlier result is withdrawn, and the same deadline applies
+        again.
+        """
         state, was_missed = self._state, self._state.missed
         if self._ticket.withdrawn or at == state.resolved_at:
             return []

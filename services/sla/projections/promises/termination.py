@@ -1,4 +1,7 @@
-"""The customer's right to terminate after repeated failing periods. Nothing is cancelled."""
+"""Decides whether repeatedly missed uptime gives the customer the right to terminate.
+
+Garant only reports this right. It never cancels the subscription.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,12 @@ from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
 def right_to_terminate(
     view: SubscriptionView, month: date, figures: MonthFigures
 ) -> tuple[Termination, list[date]] | None:
-    """The first rule whose count the period that ends with `month` completes, and the months with which its
-    failing periods end. Earlier periods count as they were closed."""
+    """Checks whether the period that ends with `month` gives the customer the right to terminate.
+
+    Returns the first termination rule that is fulfilled, such as "two of three periods missed", and the last
+    month of each failing period. Returns None if no rule is fulfilled. This period is checked with `figures`,
+    and earlier periods with the stored figures of their closed months.
+    """
     uptime, closed = view.terms_of(month).terms.uptime, view.subscription.months
     for rule in uptime.termination if uptime else ():
         if not _fails(view, month, figures, rule):

@@ -1,5 +1,7 @@
-"""The uptime of a month, a quarter or a year, when a month closes, and the credit for a period below the
-promised percentage."""
+"""Computes the uptime of a month, quarter or year, and the credit for a period that misses its target.
+
+This module also decides when each month closes.
+"""
 
 from __future__ import annotations
 
@@ -67,11 +69,11 @@ _Figures = tuple[int, int, int, int, str | None, bool | None]
 
 
 def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms: str) -> MonthFigures:
-    """Returns a month's uptime, computed from `spans`, which cover its period's part of the service window.
+    """Computes a month's uptime from `spans`, which must cover all time in service of the month's period.
 
-    `terms` is the version of the terms that apply. The promise is broken strictly below the target
-    percentage, which is compared in whole numbers. In a quarter or year that is judged as a whole, no month
-    has a verdict, and the last one has the figures of that period, too.
+    `terms` is the version of the terms that apply. An uptime exactly at the target keeps the promise; the
+    comparison does not round. If uptime is promised by quarter or year, `met` is None for every month, and
+    the period's last month also carries the figures of the whole period.
     """
     uptime = view.terms_of(month).terms.uptime
     if uptime is None:  # it was closed before its promise was taken away
@@ -90,8 +92,11 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
 def figures_between(
     spans: list[Span], start: int, end: int, uptime: UptimeTerms, idle_ms: int = 0
 ) -> _Figures:
-    """The window, excluded, unmeasured and down time (ms) in [start, end), its uptime, and the verdict.
-    `idle_ms` out of service are added to a window, as up."""
+    """Returns (window_ms, excluded_ms, unmeasured_ms, down_ms, uptime_percent, met) for [start, end).
+
+    The last two are None if no time was measured. `idle_ms` is time outside the service window that counts as
+    up; it is added to the window unless the window is empty.
+    """
     totals = _NO_TIME.copy()
     for begins, ends, state in spans:
         if begins < end and ends > start:
@@ -117,11 +122,11 @@ def format_percent(up_ms: int, measured_ms: int) -> str:
 
 
 class Shortfall(Struct, frozen=True):
-    """The downtime for which a period below the promise earns a credit, whatever the price."""
+    """The downtime for which a period earns its uptime credit. It does not depend on the price."""
 
     counted: list[DownSpan]
     calculation: dict[str, Any]
-    """The first lines of the credit's calculation."""
+    """The fields of the credit's `calculation` that do not depend on the price."""
 
 
 def uptime_credit(
@@ -145,11 +150,11 @@ def month_shortfall(
     long_outages: list[list[DownSpan]],
     outages: Sequence[list[DownSpan]] = (),
 ) -> Shortfall | None:
-    """What the period that ends with a closed month earns a credit for; None where the promise was kept,
-    unless the rule pays even then.
+    """Returns the downtime that earns a credit in the period that ends with the closed `month`.
 
-    Downtime of a long outage does not count: it earns a credit of its own. `outages` are all of them, which
-    only the rule per-day needs.
+    Returns None if the promise was kept, unless the credit rule has `even_if_met`. The downtime of
+    `long_outages` is left out, because each of them earns a credit of its own. `outages` lists all outages,
+    long and short; only the rule `per-day` needs it.
     """
     judged, uptime = figures.longer or figures, view.terms_of(month).terms.uptime
     if judged.met is None or uptime is None:
@@ -218,7 +223,10 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
 def _by_tier(
     view: SubscriptionView, month: date, rule: Tiers, measured_ms: int, down_ms: int
 ) -> tuple[Fraction, dict[str, Any]]:
-    """A percentage of the period's fee, or hours of it, by the lowest tier that the uptime reached."""
+    """Computes a credit by the rule `tiers`: a percentage of the period's fee, or a number of hours of it.
+
+    Of the tiers whose threshold the uptime is below, only the tier with the lowest threshold is paid.
+    """
     up_ms = measured_ms - down_ms
     lowest = lowest_tier(rule, measured_ms, down_ms)
     calculation = {
@@ -239,7 +247,7 @@ def _by_period_share(
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
-    """Returns when the next month closes (ms), and which.
+    """Returns the closing time (ms) and the first day of the next month to close; None if none will close.
 
     A month in which the subscription has no service window, no target or no uptime promise is never closed.
     """
@@ -271,7 +279,7 @@ def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
 
 
 def closes_at(view: SubscriptionView, month: date) -> int:
-    """When a month closes (ms): `close_after_hours` of its terms after its end."""
+    """When a month closes (ms): at the end of the month plus the `close_after_hours` of its terms."""
     uptime = view.terms_of(month).terms.uptime
     return month_bounds(view, month)[1] + (0 if uptime is None else uptime.close_after_hours) * HOUR
 
@@ -285,7 +293,8 @@ def _terms_change_after(view: SubscriptionView, month: date) -> bool:
 def _first_open(months: dict[date, ClosedMonth], month: date) -> date:
     """The first month from `month` on that is not closed.
 
-    A binary search: a subscription that began fifty years ago closes six hundred months one after another.
+    This uses a binary search, because it runs at every close, and a subscription that began fifty years ago
+    closes six hundred months in a row.
     """
     closed = list(months)
     later = closed[bisect_left(closed, month) :]
