@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 RULES_VERSION: Final = 8
-"""Increase it with every change after which the same events could lead to other bytes.
+"""Increase this version with every code change after which the same input could produce different output.
 
-Instances with different rules never share partitions (docs/adr/0013): a new one waits until the last old one
-has stopped. New terms of service are events in the journal and need no new version.
+Instances with different versions never share partitions (docs/adr/0013): a new instance waits until the last
+old instance has stopped. New terms of service are events in the journal and need no new version.
 """

@@ -1,7 +1,7 @@
-"""Applies many records of probe.results at once: their bytes in, what is to be published and reported out.
+"""Decodes and applies many records of probe.results at once.
 
-The outcome is that of `decode_probe_event` and `apply_probe_event` for one record after another, at a
-fraction of the cost.
+The result is the same as calling `decode_probe_event` and `apply_probe_event` for each record, but it is
+computed much faster.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ class _CheckOutcome(events.CheckOutcome, frozen=True, forbid_unknown_fields=True
 
 
 class ProbeResults(events.ProbeResults, frozen=True, forbid_unknown_fields=True):
-    """A `ProbeResults` whose record has no other fields."""
+    """A variant of `events.ProbeResults` that rejects unknown fields, so that it can be decoded faster."""
 
     results: Annotated[tuple[_CheckOutcome, ...], Meta(max_length=MAX_RESULTS)]
 
 
 class ProbeResult(events.ProbeResult, frozen=True, forbid_unknown_fields=True):
-    """A `ProbeResult` whose record has no other fields."""
+    """A variant of `events.ProbeResult` that rejects unknown fields, so that it can be decoded faster."""
 
 
 @lru_cache(maxsize=1_024)
@@ -55,26 +55,29 @@ _decode_usual = msgspec.json.Decoder(ProbeResults | ProbeResult, dec_hook=_decod
 
 
 class AppliedRecords(Struct):
-    """What records have led to. Each list is in the order of the records, and names them by their index."""
+    """The result of `apply_probe_records`.
+
+    Each list is in the order of the records, and each item begins with its record's index in the input.
+    """
 
     results: int = 0
-    """How many results the valid records held; a declaration counts as one."""
+    """The number of probe results in the valid records. A `TargetDeclared` counts as one result."""
     caused: list[tuple[int, ProbeEvent, Sequence[UptimeEvent]]] = []
-    """The records that have caused events, and these."""
+    """For each record that caused events: its index, the decoded record, and the events to publish."""
     refused: list[tuple[int, str]] = []
-    """The records that are invalid, and why."""
+    """For each invalid record: its index, and the reason why it is invalid."""
     undeclared: list[tuple[int, ProbeEvent, set[str]]] = []
-    """The records with results of targets that were not declared, and these targets."""
+    """For each record with results for undeclared targets: its index, the decoded record, and the targets."""
 
 
 def apply_probe_records(
     states: dict[str, TargetState], values: Sequence[bytes], timestamps: Iterable[int]
 ) -> AppliedRecords:
-    """Decodes records of one partition and applies them to `states`. `timestamps` are when each one was
-    appended (ms).
+    """Decodes the records of one partition, and applies them to `states`.
 
-    The broker gives all records of a producer's batch the same time. Single results in a row that also have
-    the same location and slot are applied together, like those of one record.
+    `timestamps` has the time (ms) at which the broker appended each record; all records of a producer's batch
+    have the same time. Consecutive single-result records with the same time, location and slot are applied
+    together, which is faster.
     """
     applied = AppliedRecords()
     row: list[events.ProbeResult] = []
@@ -113,7 +116,10 @@ def apply_probe_records(
 
 
 def _decode_any(value: bytes) -> ProbeEvent | Undecodable:
-    """Decodes what is not usual. It alone refuses a record, and says why."""
+    """Decodes a record with the slower, general decoder. Returns the error if the record is invalid.
+
+    Every record that the fast decoder cannot handle comes here, so only this function rejects records.
+    """
     try:
         return decode_probe_event(value)
     except Undecodable as error:
@@ -127,7 +133,7 @@ def _apply_row(
     now: int,
     applied: AppliedRecords,
 ) -> None:
-    """Applies the records from the index `first` on, each with one result."""
+    """Applies consecutive single-result records together. `first` is the input index of `row[0]`."""
     applied.results += len(row)
     causes, undeclared = apply_results(states, row[0].location, row[0].slot + 0, row, now + 0)
     place = 0

@@ -1,8 +1,8 @@
-"""Who votes on a target's state in a slot, and how the votes are counted.
+"""Defines who votes on a target's state in a slot, and counts the votes.
 
-A voter is one required check seen from one location. Voters are numbered check by check, so that the votes
-of a slot fit into three integers with one bit for each voter, and the votes on one check are neighbouring
-bits, as many as there are locations.
+A voter is one required check run from one location. The votes of a slot are stored in three integers (up,
+down and unknown), with one bit for each voter. Voters are numbered check by check, so the votes of all
+locations on one check are adjacent bits.
 """
 
 from __future__ import annotations
@@ -24,10 +24,11 @@ else:
 
 
 class QuorumPolicy:
-    """How a target is judged: its voters, and how many slots confirm a change. Never changed.
+    """The settings that decide a target's state: its voters, and how many slots confirm a change.
 
-    Thousands of targets share one policy. `interval` is in ms, `checks` are the required ones, and `voters`
-    has the number of each voter by check and location. `all_voters` has a bit for each of the `size` voters.
+    Thousands of targets can share one policy, so it must never be modified. `interval` is in ms, and `checks`
+    are the required checks. `voters[check][location]` is a voter's number, `size` is the number of voters,
+    and `all_voters` has one bit set for each voter.
     """
 
     __slots__ = (
@@ -74,7 +75,8 @@ def quorum_policy(
     checks: tuple[str, ...],
     locations: tuple[str, ...],
 ) -> QuorumPolicy:
-    """Returns the policy with these parameters: the same object each time, unless there are thousands."""
+    """Returns the policy with these parameters. It is cached, so equal arguments normally share one
+    object."""
     return QuorumPolicy(interval, confirm_down, confirm_up, checks, locations)
 
 
@@ -92,7 +94,7 @@ def declared_policy(event: TargetDeclared) -> QuorumPolicy:
 
 
 Vote: TypeAlias = tuple[int, ProbeOutcome, str | None]
-"""A voter, its outcome and the error."""
+"""One vote: the voter's number, the probe's outcome, and its error message if it has one."""
 
 
 class SlotVotes(Struct, array_like=True, frozen=True, gc=False):
@@ -104,10 +106,10 @@ class SlotVotes(Struct, array_like=True, frozen=True, gc=False):
     down: Bits = 0
     unknown: Bits = 0
     errors: dict[int, str] | None = None
-    """By voter, for votes that are not up."""
+    """The error messages of the votes that are down or unknown, by voter number; None if there are none."""
 
     def with_votes(self, votes: Iterable[Vote]) -> SlotVotes:
-        """Returns the votes and `votes`, which are the first ones of their voters."""
+        """Returns a copy with `votes` added. Their voters must not have voted in this slot yet."""
         up, down, unknown, errors = self.up, self.down, self.unknown, self.errors
         for voter, outcome, error in votes:
             if outcome == "up":
@@ -129,10 +131,11 @@ class SlotVotes(Struct, array_like=True, frozen=True, gc=False):
 def judge_slot(
     votes: SlotVotes, check_count: int, location_count: int, down_checks: int
 ) -> tuple[State, int]:
-    """Returns the target's state in the slot, and the checks (one bit each) that are down after it.
+    """Returns the target's state in the slot, and the checks (one bit each) that are down after the slot.
 
-    The majority decides on each check. A tie leaves it as it was (`down_checks`); without any vote for up or
-    down the check is unmeasured. The target is down if any check is, else unmeasured if any check is.
+    The majority of locations decides each check. In a tie, the check keeps its previous result, which is
+    given in `down_checks`. A check without any vote for up or down is unmeasured. The target is down if any
+    check is down, otherwise unmeasured if any check is unmeasured, and otherwise up.
     """
     row = (1 << location_count) - 1
     down = unmeasured = False
@@ -154,7 +157,10 @@ def judge_slot(
 def collect_evidence(
     votes: SlotVotes, state: State, checks: tuple[str, ...], locations: tuple[str, ...]
 ) -> tuple[Evidence, ...]:
-    """Returns the votes that led to `state`, sorted: those for down, or those that are unknown."""
+    """Returns the sorted votes that explain `state`.
+
+    These are the down votes for "down", the unknown votes for "unmeasured", and no votes for "up".
+    """
     if state == "up":
         return ()
     voters = votes.down if state == "down" else votes.unknown
@@ -174,7 +180,10 @@ def evidence_order(vote: Evidence) -> tuple[str, str, bool, str]:
 
 
 def renumber(votes: SlotVotes, numbers: dict[int, int]) -> SlotVotes:
-    """Returns the votes with new numbers of the voters (old to new). Votes of other voters are dropped."""
+    """Returns `votes` with the voters renumbered.
+
+    `numbers` maps each old number to the new number. The votes of voters that it does not list are dropped.
+    """
     errors = {numbers[voter]: error for voter, error in (votes.errors or {}).items() if voter in numbers}
     return SlotVotes(
         votes.slot,
@@ -187,5 +196,5 @@ def renumber(votes: SlotVotes, numbers: dict[int, int]) -> SlotVotes:
 
 
 def renumber_bits(bits: int, numbers: dict[int, int]) -> int:
-    """Returns a set of bits with new numbers (old to new)."""
+    """Moves each bit from its old position to its new position in `numbers`, and drops unlisted bits."""
     return sum(1 << new for old, new in numbers.items() if bits >> old & 1)

@@ -1,7 +1,8 @@
-"""Applies many results at once, at the cost of a few.
+"""Applies many probe results at once, computing each distinct change of state only once.
 
-Nearly all targets are up, and an agent reports hundreds of them in one record. So targets that have seen the
-same share one `TargetState`, and what the same reports do to it is worked out once for all of them.
+Nearly all targets are up, and an agent reports hundreds of targets in one record. Targets with the same
+recent results share one `TargetState`, so the effect of equal reports on that state is computed once for all
+of them.
 """
 
 from __future__ import annotations
@@ -17,36 +18,42 @@ from services.sla.projections.states.state_confirmation import Effects
 from services.sla.projections.states.target_state import Report, TargetState, apply_reports, state_after
 
 _MAX_COMPARED_SLOTS: Final = 16
-"""A state with more undecided slots takes longer to compare than sharing it would save."""
+"""A state with more undecided slots than this is not merged with equal states: comparing is too slow."""
 _MAX_COMPARED_VOTERS: Final = 64
-"""msgpack has no integer for the votes of more."""
+"""A state with more voters is not merged with equal states: a msgpack integer holds only 64 votes."""
 
 _END: Final = CheckOutcome("", "", "up", None, None)
-"""Follows the last result. No target has its name."""
+"""A sentinel after the last result. Its empty target name makes the loop finish the last real target."""
 
 _EffectsByOffset: TypeAlias = Sequence[tuple[int, Effects]]
 
 
 class Cause(Struct, gc=False):
-    """What is to be published because of a declaration, or of one of a target's results in a row."""
+    """The `effects` to publish for a target, with the declaration or probe result that caused them.
+
+    `first` is the declaration, or the first of the target's consecutive results.
+    """
 
     first: CheckOutcome | ProbeResult | TargetDeclared
     offset: int
-    """How many results after the `first` one it is."""
+    """The position of the result that caused the effects, counted from `first`, which is 0."""
     effects: Effects
 
 
 class _Reports(Struct, gc=False):
-    """Reports of a target in a row. They form a tree, so that targets with the same ones find one object."""
+    """A sequence of consecutive reports about one target, as a node in a prefix tree.
+
+    Targets with the same sequence of reports reach the same node, and share its cached results.
+    """
 
     reports: tuple[Report, ...]
     last_check: str
     leads_to: dict[TargetState | None, TargetState]
-    """The state after the reports by the state before them, where it is known and there are no effects."""
+    """A cache that maps a state to the state after these reports. It omits changes that publish something."""
     branches: dict[str | Report, _Reports]
-    """The same reports and one more, for which the name of the check stands if it is up."""
+    """The child nodes, each with one more report. The key is that report, or only its check if it is up."""
     usual: _Reports | None = None
-    """The first of the branches whose check is up: to compare its name is faster than to look it up."""
+    """The first child whose added report is up. Trying this child first saves a lookup in `branches`."""
 
     def add_branch(self, key: str | Report, report: Report) -> _Reports:
         branch = self.branches[key] = _Reports((*self.reports, report), report[0], {}, {})
@@ -56,7 +63,7 @@ class _Reports(Struct, gc=False):
 
 
 class _Steps(Struct):
-    """Works out what reports of one location in one slot, recorded at one time, do to a state."""
+    """Computes and caches how reports change a `TargetState`, for one location, slot and recording time."""
 
     location: str
     slot: int
@@ -65,7 +72,10 @@ class _Steps(Struct):
     with_effects: dict[tuple[TargetState, tuple[Report, ...]], tuple[TargetState, _EffectsByOffset]] = {}
 
     def take(self, before: TargetState, seen: _Reports) -> tuple[TargetState, _EffectsByOffset]:
-        """Returns the state after the reports and the effects of each, and notes them for other targets."""
+        """Applies the reports in `seen` to `before`, and caches the result for other targets.
+
+        Returns the new state, and (index, effects) for each report that has effects.
+        """
         if self.with_effects and (known := self.with_effects.get((before, seen.reports))):
             return known
         effects = Effects()
@@ -78,7 +88,11 @@ class _Steps(Struct):
         return known
 
     def _effects_of_each(self, state: TargetState, reports: Sequence[Report]) -> _EffectsByOffset:
-        """Where each result is a record, an event has to name the one that caused it."""
+        """Applies `reports` one by one, and returns (index, effects) for each report that has effects.
+
+        The index is needed when each result is a separate record: an event must name the record that caused
+        it.
+        """
         found = []
         for offset, report in enumerate(reports):
             step = apply_reports(state, self.location, self.slot, (report,), self.now)
@@ -95,9 +109,10 @@ def apply_shared(
     results: Sequence[CheckOutcome | ProbeResult],
     now: int,
 ) -> tuple[Sequence[Cause], Sequence[str]]:
-    """Does what `apply_results` says, for one result or more.
+    """Implements `apply_results` for a non-empty list of results, sharing the work between targets.
 
-    The loop runs for every probe result: in the usual case it calls no Python function and creates no object.
+    The loop runs for every probe result. To stay fast, it normally calls no Python function and creates no
+    object.
     """
     causes: list[Cause] = []
     undeclared = []
@@ -130,9 +145,10 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def _value_of(state: TargetState) -> Hashable:
-    """Returns what equal states have in common, so that their targets can share one again.
+    """Returns a key that is the same for equal states, so that their targets can share one object again.
 
-    That is so when the slot of a lost packet is decided, and when checks have only ended in another order.
+    States become equal again, for example, once the slot with a lost packet is decided, or when two targets'
+    checks merely finished in a different order.
     """
     undecided = state.undecided
     if undecided and (len(undecided) > _MAX_COMPARED_SLOTS or state.policy.size > _MAX_COMPARED_VOTERS):

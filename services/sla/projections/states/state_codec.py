@@ -1,9 +1,9 @@
-"""The saved form of the uptime projection: each different state once, and for each target which one it has.
+"""Encodes and decodes snapshots of the uptime projection. A state that many targets share is saved once.
 
-It is plain msgpack: the quorum policies, each `TargetState` field by field with its policy by number, then
-the targets. Sets of voters are integers, or bytes for a target with more than 64 voters, because msgpack has
-no larger integers. A change of a saved struct, even of the order of its fields, needs another
-`STATE_VERSION`.
+The format is plain msgpack: first the quorum policies, then each distinct `TargetState` with the number of
+its policy, then the targets with the number of their state. A set of voters is an integer, or bytes if the
+target has more than 64 voters, because msgpack has no larger integers. Increase `STATE_VERSION` after any
+change to a saved struct, even to the order of its fields.
 """
 
 from __future__ import annotations
@@ -28,19 +28,19 @@ class _SavedStates(Struct, array_like=True):
     states: Raw
     targets: list[str]
     state_of: list[int]
-    """The index in `states` for each of `targets`."""
+    """For each of `targets`, the index of its state in `states`."""
     changed_at: list[int]
-    """Since when (ms) each of `targets` has its state; 0 if none was published."""
+    """For each of `targets`, when its last published state began (ms); 0 if no state was published."""
 
 
 _decoder = msgspec.msgpack.Decoder(_SavedStates)
 
 
 def encode_states(states: dict[str, TargetState], changed_at: dict[str, int]) -> bytes:
-    """Encodes the state of each target, and since when (ms) it has the one that was published last.
+    """Encodes each target's state, and `changed_at`: when the target's last published state began (ms).
 
-    Afterwards, targets in `states` with equal states share one again. They differed for a time, for example
-    because one of them was down.
+    As a side effect, equal states in `states` are merged into one object. Targets stop sharing a state when
+    they differ for a time, for example while one of them is down.
     """
     policies: dict[QuorumPolicy, int] = {}
 
@@ -74,7 +74,7 @@ def encode_states(states: dict[str, TargetState], changed_at: dict[str, int]) ->
 
 
 def decode_states(data: bytes) -> tuple[dict[str, TargetState], dict[str, int]]:
-    """Decodes what `encode_states` was given. Raises msgspec.DecodeError."""
+    """Returns the `states` and `changed_at` that `encode_states` encoded. Raises msgspec.DecodeError."""
     saved = _decoder.decode(data)
     policies = [quorum_policy(*parameters) for parameters in saved.policies]
 
@@ -91,7 +91,7 @@ def decode_states(data: bytes) -> tuple[dict[str, TargetState], dict[str, int]]:
 
 
 def _convert_sets(state: TargetState, convert: Callable[[Any], Any]) -> TargetState:
-    """Returns the state with each of its sets of voters and checks converted, if they may be large."""
+    """Applies `convert` to each bit set in the state, if the target has more than 64 voters."""
     if state.policy.size <= 64:
         return state
     undecided = [

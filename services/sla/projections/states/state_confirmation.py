@@ -1,9 +1,9 @@
-"""Confirms changes of a target's state: decided slots in, state changes out.
+"""Turns the decided slots of a target into confirmed changes of its state.
 
-A new state is confirmed by several slots in a row, and then holds from the first of them. Slots that are
-unmeasured or absent make the target unmeasured until the next measured one.
+A new state must be seen in several consecutive slots, and then applies from the first of these slots. Slots
+that are unmeasured or absent make the target unmeasured until the next measured slot.
 
-Nothing here names a target, because thousands of them can have the same `TargetStatus`.
+This module does not use target names, because thousands of targets can share one `TargetStatus`.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from garant.time import HOUR, Instant
 from services.sla.projections.states.quorum import evidence_order
 
 LONGEST_PAUSE: Final = 6 * HOUR
-"""A run continues after unmeasured and absent slots that lasted no longer than this (ms)."""
+"""The longest gap of unmeasured or absent slots (ms) that does not reset the count of a `SlotRun`."""
 
 BEGINNING_OF_TIME: Final = -(2**62)
 """An instant before all others (ms)."""
 
 
 class Pause(Struct, array_like=True, frozen=True, gc=False):
-    """Unmeasured time within a run: from its first slot up to the next measured one."""
+    """An unmeasured gap within a `SlotRun`, from the first unmeasured slot to the next measured slot (ms)."""
 
     since: int
     until: int
@@ -32,7 +32,7 @@ class Pause(Struct, array_like=True, frozen=True, gc=False):
 
 
 class SlotRun(Struct, array_like=True, frozen=True, gc=False):
-    """Slots in a row that contradict the confirmed state, too few so far to change it."""
+    """Consecutive slots that contradict the target's confirmed state, but are still too few to change it."""
 
     state: Literal["up", "down"]
     since: int
@@ -42,21 +42,22 @@ class SlotRun(Struct, array_like=True, frozen=True, gc=False):
 
 
 class TargetStatus(Struct, array_like=True, gc=False):
-    """What the decided slots of a target have led to."""
+    """A target's confirmed state, and the progress towards confirming a different state."""
 
     interval: int
-    """The interval (ms) at which the last slot was decided."""
+    """The probe interval (ms) that applied when the last slot was decided."""
     last_decided_slot: int = BEGINNING_OF_TIME
     """The last decided slot."""
     confirmed: Literal["up", "down"] | None = None
     run: SlotRun | None = None
     missing_since: int | None = None
-    """The first unmeasured or absent slot since the last measured one."""
+    """The first unmeasured or absent slot (ms) after the last measured slot; None if there is no such
+    slot."""
     unmeasured_since: int | None = None
-    """Since when the target is unmeasured. A single absent slot does not make it so."""
+    """When the target became unmeasured (ms), or None. A single absent slot does not make it unmeasured."""
     unmeasured_evidence: tuple[Evidence, ...] = ()
     next_hour: int = BEGINNING_OF_TIME
-    """The full hour up to which the target will be observed next."""
+    """The next full hour (ms). When a slot reaches it, the target is reported as observed up to that hour."""
 
     @property
     def state(self) -> State:
@@ -76,7 +77,7 @@ class StateChange(Struct, frozen=True, gc=False):
 
 
 class Effects(Struct):
-    """What is to be published about a target, in this order."""
+    """The results to publish about a target: first its state changes, then its observed hours."""
 
     changes: list[StateChange] = []
     hours: list[int] = []
@@ -93,11 +94,13 @@ def apply_slot(
     confirm_up: int,
     effects: Effects,
 ) -> None:
-    """Changes `status` by the state of the next slot (ms, later than all before), and adds to `effects`.
+    """Updates `status` with the `state` of the next decided slot, and adds the results to `effects`.
 
-    `evidence` has the votes behind `state`, sorted. State changes come in the order of `at`; of two for one
-    instant the later one counts. The first slot that reaches a full hour adds it; of several hours that it is
-    the first to reach, only the last.
+    `slot` (ms) must be later than all slots before it. `evidence` has the sorted votes that explain `state`.
+    State changes are added in order of their `at`; if two have the same `at`, the later change wins.
+
+    The first slot at or after a full hour adds that hour to `effects.hours`. After a gap of several hours,
+    only the latest full hour is added.
     """
     gap = slot - status.last_decided_slot
     if (
@@ -131,7 +134,10 @@ def apply_slot(
 def _notice_absence(
     status: TargetStatus, slot: int, gap: int, interval: int, changes: list[StateChange]
 ) -> None:
-    """Notices that slots before this one never came."""
+    """Records that slots before `slot` are absent, if `gap` (ms) is longer than the interval.
+
+    The target becomes unmeasured if the gap is longer than two intervals.
+    """
     if gap <= interval:
         return
     first_absent = status.last_decided_slot + interval
@@ -196,10 +202,11 @@ def _merge_evidence(before: tuple[Evidence, ...], new: tuple[Evidence, ...]) -> 
 
 
 def _confirm(status: TargetStatus, run: SlotRun, slot: int, changes: list[StateChange]) -> None:
-    """Changes the confirmed state from the beginning of `run` on.
+    """Makes the state of `run` the confirmed state, starting at the run's first slot.
 
-    At the end of each pause in the run the old state was published again, so the new state has to replace it
-    there too. Before the first confirmed state nothing was published: the pauses are published now.
+    The old state was published again at the end of each pause in the run, so the new state must also be
+    published for these instants. If this is the target's first confirmed state, nothing has been published
+    yet, so the starts of the pauses are published too.
     """
     first = status.confirmed is None
     status.confirmed = run.state

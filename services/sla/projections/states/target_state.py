@@ -1,18 +1,19 @@
-"""The state of one target in the uptime projection, and what a location's reports do to it.
+"""The state of one target in the uptime projection, and how a location's reports change it.
 
-This module decides when a slot has waited long enough for its votes; `quorum` counts them, and
-`state_confirmation` concludes whether the target's state has changed.
+This module decides when a slot has waited long enough for its votes. `quorum` counts the votes, and
+`state_confirmation` determines whether the target's state has changed.
 
-Slots are decided in order, each one as soon as no more votes can be expected:
+Slots are decided in order. A slot waits for each voter (one check from one location) until one of these
+happens:
 
-- Each voter has reported this slot or a later one: agents report each check in the order of slots.
-- A voter that has been silent for too long is given up, so that a dead location delays one slot and none
-  after it. When all voters were silent (the broker or the network was gone), none is given up for some time
-  after the first record: every location can deliver the results that it has stored meanwhile.
-- The slot itself has waited for too long: a location that came back and delivers hours of old results does
-  not delay those of today.
+- The voter reports this slot or a later slot. Agents report each check in the order of the slots.
+- The voter has been silent for too long, and is "given up": no slot waits for it until it reports again. A
+  dead location therefore causes only one delay. If all voters were silent, for example because the broker was
+  down, there is a grace period in which every location can deliver the results that it has stored.
+- The slot has waited for `MAX_LAG`. A location that comes back and delivers hours of old results therefore
+  does not hold up today's slots.
 
-A repeated result changes nothing, not even the time.
+A duplicate result is ignored completely. It does not even cause the timeouts to be checked.
 """
 
 from __future__ import annotations
@@ -52,44 +53,50 @@ else:
     Numbers = array
 
 Report: TypeAlias = tuple[str, ProbeOutcome, str | None]
-"""What one location reports of a target in one slot: the check, its outcome and the error."""
+"""One result for a target from one location in one slot: the check, its outcome, and any error message."""
 
 MIN_PATIENCE: Final = MINUTE
-"""A voter is given up after three intervals of silence, but never sooner than this (ms)."""
+"""Slots stop waiting for a voter that is silent for three intervals, or for this time (ms) if it is
+longer."""
 
 MAX_LAG: Final = 15 * MINUTE
-"""A slot waits this long (ms), or for the patience if longer, for a voter that still reports older slots.
-After a silence of all voters, each has as much time to come back as the silence lasted, at most this."""
+"""The longest time (ms) that a slot waits for a voter that is still reporting older slots.
+
+If three probe intervals are longer, they apply instead. This value also limits the grace period after all
+voters were silent, which otherwise lasts as long as the silence did.
+"""
 
 MAX_UNDECIDED: Final = 10_000
-"""Undecided slots of a target; beyond it the oldest is decided with the votes that it has."""
+"""The most undecided slots that a target can have. Beyond this, the oldest is decided with its votes so
+far."""
 
 _GRACE_UNTIL, _TIMER = -2, -1
-"""Indexes of these instants in `TargetState.times`."""
+"""The indexes of `grace_until` and `timer` in `TargetState.times`."""
 
 _NOBODY: Final[Mapping[str, int]] = {}
-"""The voters on a check that is not required."""
+"""The empty default for `QuorumPolicy.voters`: a check that is not required has no voters."""
 
 
 class TargetState(Struct, array_like=True, gc=False, eq=False):
-    """Everything the projection knows about a target but its name. `state_codec` saves it.
+    """Everything that the projection stores about a target, except its name. `state_codec` saves it.
 
-    It is shared by all targets that have seen the same, so it is never changed: functions that take a `draft`
-    change a copy that nobody has yet. It is compared by identity.
+    Targets with the same recent results share one object, so it must never be modified. Functions with a
+    `draft` parameter modify a fresh copy that is not shared yet. Objects are compared by identity.
 
-    Sets of voters and checks are integers with one bit each, and instants are in one array.
+    Sets of voters and of checks are integers with one bit for each member.
     """
 
     policy: QuorumPolicy
     status: TargetStatus
     down_checks: Bits
-    """The checks that were down in the last slot with votes on them."""
+    """The checks whose latest result is down. A check keeps this result when a later vote is tied."""
     given_up: Bits
-    """The voters for which no slot waits."""
+    """The voters that have been silent for too long. No slot waits for them."""
     awaited: Bits
-    """The other voters, as far as they have not reached the oldest undecided slot."""
+    """The voters that the oldest undecided slot is still waiting for."""
     times: Numbers
-    """ms: the latest slot reported by each voter, when its last record was recorded, and the two below."""
+    """Instants (ms) in this order: the latest slot that each voter has reported, the time at which each
+    voter's last result was recorded, `grace_until`, and `timer`."""
     undecided: list[SlotVotes] | None
     """The undecided slots, the oldest first."""
 
@@ -100,24 +107,25 @@ class TargetState(Struct, array_like=True, gc=False, eq=False):
 
     @property
     def grace_until(self) -> int:
-        """Until then no voter is given up, and no slot is decided because it has waited for too long."""
+        """The end of the grace period (ms). Until then, neither a silent voter nor a waiting slot times
+        out."""
         return self.times[_GRACE_UNTIL]
 
     @property
     def timer(self) -> int:
-        """After this instant a slot may be decided by time alone."""
+        """The earliest instant (ms) after which a silent voter or a waiting slot may time out."""
         return self.times[_TIMER]
 
 
 class Step(Struct):
-    """What a record does to a target: its state afterwards, and what is to be published about it."""
+    """The result of applying a record to a target: the new state, and the effects to publish."""
 
     state: TargetState
     effects: Effects
 
 
 def apply_reports(before: TargetState, location: str, slot: int, reports: Iterable[Report], now: int) -> Step:
-    """Returns what the reports of one location in one slot (ms), recorded at `now` (ms), do to a target."""
+    """Applies one location's reports for one slot (ms), recorded at `now` (ms), to a target's state."""
     effects = Effects()
     return Step(state_after(before, location, slot, tuple(reports), now, effects), effects)
 
@@ -125,7 +133,7 @@ def apply_reports(before: TargetState, location: str, slot: int, reports: Iterab
 def state_after(
     before: TargetState, location: str, slot: int, reports: Sequence[Report], now: int, effects: Effects
 ) -> TargetState:
-    """Returns the state of `apply_reports`, and adds its effects to `effects`."""
+    """Like `apply_reports`, but returns only the new state, and adds the effects to `effects`."""
     if (draft := _add_at_once(before, location, slot, reports, now)) is not None:
         if not draft.awaited:
             _decide_slots(draft, now, effects)
@@ -143,10 +151,11 @@ def state_after(
 def _add_at_once(
     before: TargetState, location: str, slot: int, reports: Sequence[Report], now: int
 ) -> TargetState | None:
-    """Returns a draft with the votes, if `_apply_vote` would do no more than add each of them; else None.
+    """The fast path of `state_after`: returns a copy of `before` with all the votes added.
 
-    That is so for nearly all records: no time is up, each vote is the latest of a voter that is not given up,
-    and no slot can be decided before the last one.
+    Returns None if `_apply_vote` is needed instead. The fast path handles nearly all records. It requires
+    that no timeout is due, that each vote is the newest of a voter that is not given up, and that no slot can
+    be decided before the last vote is added.
     """
     policy, times, undecided, given_up = before.policy, before.times, before.undecided, before.given_up
     if now > times[_TIMER] or slot <= before.status.last_decided_slot:
@@ -183,13 +192,13 @@ def _add_at_once(
 
 
 def _draft_of(state: TargetState) -> TargetState:
-    """Returns a copy that can be changed."""
+    """Returns a copy of `state` that is not shared, and may therefore be modified."""
     undecided = state.undecided
     return replace(state, times=state.times[:], undecided=None if undecided is None else undecided[:])
 
 
 def _apply_vote(draft: TargetState, slot: int, vote: Vote, now: int, effects: Effects) -> None:
-    """Adds a vote that is not repeated, and decides the slots that wait no longer."""
+    """Adds a vote to `draft`, and decides the slots that are now ready. The vote must not be a duplicate."""
     times, voter = draft.times, vote[0]
     bit = 1 << voter
     if now > times[_TIMER]:
@@ -216,7 +225,7 @@ def _apply_vote(draft: TargetState, slot: int, vote: Vote, now: int, effects: Ef
 
 
 def _find_or_add(undecided: list[SlotVotes], slot: int, now: int) -> int:
-    """Returns the index of a slot, which begins to wait `now` if it is new."""
+    """Returns the index of `slot` in `undecided`. A new slot is inserted, and its wait begins at `now`."""
     index = bisect_left(undecided, slot, key=_slot_of)
     if index == len(undecided) or undecided[index].slot != slot:
         undecided.insert(index, SlotVotes(slot, now))
@@ -227,7 +236,8 @@ _slot_of = attrgetter("slot")
 
 
 def _is_repeated(state: TargetState, voter: int, slot: int) -> bool:
-    """Whether a result behind its voter's latest slot is repeated, or too late to matter."""
+    """Whether to ignore a result: the voter has voted in `slot` already, or has reported a later slot and
+    `slot` is decided."""
     if slot > state.times[voter]:
         return False
     if slot <= state.status.last_decided_slot:
@@ -248,12 +258,13 @@ def _update_awaited(draft: TargetState) -> None:
 
 
 def _patience(interval: int) -> int:
-    """How long a voter may be silent before it is given up (ms)."""
+    """How long (ms) a voter may be silent before slots stop waiting for it."""
     return max(MIN_PATIENCE, 3 * interval)
 
 
 def _expire_voters(draft: TargetState, voter: int, now: int, effects: Effects) -> None:
-    """Gives up voters that were silent for too long, and decides the slots that wait no longer."""
+    """Stops waiting for voters that have been silent for too long, and decides the slots that are now
+    ready."""
     patience, size, times = _patience(draft.policy.interval), draft.policy.size, draft.times
     last_heard = draft.last_report_at
     silence = now - last_heard
@@ -333,10 +344,10 @@ def initial_state(policy: QuorumPolicy) -> TargetState:
 
 
 def change_policy(before: TargetState, policy: QuorumPolicy, recorded_at: int) -> Step:
-    """Judges the target by a new declaration from now on, undecided slots included.
+    """Switches a target to a new quorum policy, which also applies to the slots that are still undecided.
 
-    The confirmed state and the run continue, and voters that remain keep their votes. A slot that was only
-    reported by voters that are gone is absent.
+    The confirmed state and any `SlotRun` are kept, and so are the votes of voters that are in both policies.
+    A slot that has votes only from removed voters is treated as absent.
     """
     old, effects = before.policy, Effects()
     if policy.parameters() == old.parameters():

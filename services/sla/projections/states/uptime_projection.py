@@ -1,7 +1,7 @@
-"""The uptime projection: probe results in, changes of a target's state out.
+"""The uptime projection: turns probe results into changes of each target's state.
 
-What a target's events are follows from its own records and the times at which they were recorded, nothing
-else. `target_state` has the rules for one target, and `shared_steps` applies them to many at once.
+A target's events depend only on its own records and on the times at which they were recorded. `target_state`
+has the rules for one target, and `shared_steps` applies them to many targets at once.
 """
 
 from __future__ import annotations
@@ -67,8 +67,8 @@ def apply_probe_event(
     `recorded_at` is when the record was appended (ms). Results of an unknown target, check or location are
     ignored, and so are slots more than ten minutes in the future.
 
-    Changes of state come first, in the order of the record's targets. Then one event for each full hour has
-    the targets that are observed up to it now.
+    The state changes are returned first, in the order of the record's targets. They are followed by one
+    `TargetsObserved` for each full hour that any of the targets has newly reached.
     """
     now = recorded_at + 0  # a plain integer, not an Instant: it is faster, and saved as it is
     if isinstance(event, TargetDeclared):
@@ -91,9 +91,9 @@ def apply_results(
     results: Sequence[CheckOutcome | ProbeResult],
     now: int,
 ) -> tuple[Sequence[Cause], Sequence[str]]:
-    """Applies results of one location in one slot (ms) that were recorded at `now` (ms), as if one by one.
+    """Applies one location's results for one slot (ms), recorded at `now` (ms), as if one by one.
 
-    Returns those that have effects, in order, and the targets that are not declared.
+    Returns a `Cause` for each result that has effects, in order, and the names of the undeclared targets.
     """
     if slot > now + MAX_CLOCK_AHEAD:
         return (), [result.target for result in results if result.target not in states]
@@ -110,7 +110,7 @@ def apply_results(
 
 
 def events_of(causes: Sequence[Cause]) -> Sequence[UptimeEvent]:
-    """Returns the events of one record, as `apply_probe_event` orders them."""
+    """Builds the events for the `causes` of one record: first state changes, then `TargetsObserved`."""
     changes = [
         TargetStateChanged(cause.first.target, change.at, change.state, change.confirmed_at, change.because)
         for cause in causes
