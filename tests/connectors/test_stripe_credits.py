@@ -572,7 +572,7 @@ def test_a_month_of_waiting_takes_few_reads_and_the_invoice_is_noticed_soon(vend
     vendor.run()
     account.finalize(draft)
     assert (vendor.run(), vendor.open()) == (None, "0.00")
-    assert account.reads == 23  # docs/reference/benchmarks.md has this figure
+    assert account.reads == 23  # docs/reference/stripe.md has this figure
 
 
 def test_a_correction_does_not_wait_for_the_next_read(vendor, account):

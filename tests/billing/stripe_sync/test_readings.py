@@ -1,4 +1,4 @@
-"""Each reading of docs/reference/stripe-sync.md."""
+"""Each reading of docs/reference/stripe.md."""
 
 from datetime import date
 
