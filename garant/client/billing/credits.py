@@ -1,4 +1,5 @@
-"""Billing's answers and endpoints for credits: the ledger, claims, holds, links and the quarantine."""
+"""Billing's endpoints and response models for credits: the ledger, claims, holds, links and the
+quarantine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Billing's switches for emailing statements and credits to customers."""
+"""Billing's endpoints that turn the emails to customers about statements and credits on or off."""
 
 from __future__ import annotations
 

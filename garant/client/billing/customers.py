@@ -1,7 +1,7 @@
-"""Billing's answers and endpoints for customers and their VAT.
+"""Billing's endpoints and response models for customers and their VAT.
 
-Addresses are structured, as the Swiss QR-bill wants them, and within its lengths. They may be in any script.
-Only billing checks numbers, so commands start without stdnum.
+An address has the separate fields and the maximum lengths that the Swiss QR-bill requires, and may be in any
+script. The library stdnum is imported only when a VAT number is validated, so that commands start faster.
 """
 
 from __future__ import annotations
@@ -20,19 +20,20 @@ if TYPE_CHECKING:
     from pydantic import ValidationInfo
 
 SWISS = ("CH", "LI")
-"""The countries with Swiss VAT and Swiss account numbers."""
+"""The countries that use Swiss VAT and Swiss bank account numbers: Switzerland and Liechtenstein."""
 
 _PLAIN = str.maketrans({"’": "'", "‘": "'", "–": "-"})
-"""What word processors put in place of a keyboard's characters."""
+"""A table for `str.translate` that replaces typographic apostrophes and dashes with their ASCII forms."""
 
 _VAT_PREFIXES = {"GR": "EL", "MC": "FR"}
-"""What VAT numbers begin with where that is not the country's code."""
+"""The prefix of VAT numbers in the countries where that prefix differs from the ISO country code."""
 
 _GARBLED = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffd-\uffff]")
 
 
 def _tidy(text: object) -> object:
-    """A text in one line, without the odd spaces and invisible characters that come with pasting."""
+    """Returns `text` as one line, without the unusual spaces and invisible characters that pasted text often
+    has."""
     if not isinstance(text, str):
         return text
     text = " ".join(clean_text(text).translate(_PLAIN).split())
@@ -71,8 +72,8 @@ def _check_email(address: str) -> str:
 
 
 def check_vat_number(number: str, country: str) -> str:
-    """The number in its usual form, a Swiss one without MWST, TVA or IVA. Raises ValueError where its check
-    digits are wrong."""
+    """Validates a VAT number and returns it in its standard form. A Swiss number loses the suffix MWST, TVA
+    or IVA. Raises ValueError if the format or the check digits are wrong."""
     from stdnum import get_cc_module
     from stdnum.ch import uid
     from stdnum.exceptions import ValidationError as InvalidNumber
@@ -121,9 +122,12 @@ class Party(Answer):
 
 
 class Customer(Party):
-    """The billing details of an account. `reference` is what the customer wants to read on its invoices, such
-    as an order number. Without `language` invoices are in the subscription's, and without `email` nobody gets
-    them. A name is enough to store them; invoices wait for the address."""
+    """The billing details of an account. Only the name is required, but no invoice is issued until the
+    address is complete.
+
+    `reference` is a text that the customer wants on its invoices, such as an order number. Without
+    `language`, invoices are in the subscription's language. Without `email`, invoices are not emailed.
+    """
 
     postal_code: _Number = ""
     town: Annotated[str, StringConstraints(max_length=35), _Tidy] = ""
@@ -133,11 +137,11 @@ class Customer(Party):
 
 
 CUSTOMER_FIELDS = tuple(Party.__annotations__ | Customer.__annotations__)
-"""The names of a customer's billing details, for code that must not load pydantic."""
+"""The field names of `Customer`, for code that must not import pydantic."""
 
 
 class StoredCustomer(Customer):
-    """Billing details as they were stored."""
+    """A customer's billing details, as billing returns them after saving them."""
 
     printed_as: dict[str, str] = Field(
         default={},

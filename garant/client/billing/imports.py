@@ -1,4 +1,5 @@
-"""Billing's answers and endpoints for imports of customers, and for the invoices that wait after one."""
+"""Billing's endpoints and response models for importing customers, and for approving the invoices of billing
+periods that began before the import."""
 
 from __future__ import annotations
 
@@ -12,7 +13,8 @@ from garant.client.fields import MoneyText
 
 
 class RowResponse(Answer):
-    """What becomes of a row; with `problems` it is refused as a whole."""
+    """The result of importing one row of a customer sheet. If the row has any `problems`, no part of it is
+    imported."""
 
     subscription: str
     account: str
@@ -43,7 +45,8 @@ class ImportedResponse(CheckedResponse):
 
 
 class WaitingResponse(Answer):
-    """The terms of a subscription that began before its import, and wait for a person."""
+    """The billing periods of a subscription that began before the subscription was imported. Billing does not
+    invoice them until staff approve."""
 
     subscription: str
     account: str
@@ -70,7 +73,8 @@ class WaitingSummaryResponse(TermCountResponse):
 
 
 class ColumnMapping(Answer):
-    """What a person chose for the sheets that have these `headers`."""
+    """The column mapping that a person chose for an import. It is saved for later spreadsheets that have the
+    same `headers`."""
 
     headers: list[str]
     columns: dict[str, str] = Field(description='The field by header, where it is not guessed; "" ignores it')

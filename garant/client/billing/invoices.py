@@ -1,4 +1,4 @@
-"""Billing's answers and endpoints for invoices, their drafts and emails, and credit notes."""
+"""Billing's endpoints and response models for invoices, invoice drafts, invoice emails and credit notes."""
 
 from __future__ import annotations
 
@@ -101,16 +101,20 @@ class UnsettledCreditResponse(Answer):
 
 
 class UnsettledResponse(Answer):
-    """Credits that no coming invoice settles, and invoices of terms that no longer begin."""
+    """The items that staff must settle by hand: credits that no future invoice will deduct, and invoices for
+    billing periods that will not begin because the subscription was cancelled."""
 
     credits: list[UnsettledCreditResponse]
     invoices_after_end: list[InvoiceResponse]
 
 
 class IssuedResponse(Answer):
-    """The numbers of the invoices that were issued. `waiting` are subscriptions with more than two terms to
-    invoice, which need approval: a request that names the subscription. `blocked` says what is missing for
-    other invoices, such as a customer's address."""
+    """The result of a request to issue invoices.
+
+    `issued` has the numbers of the new invoices. `waiting` has the subscriptions that need approval because
+    more than two billing periods are uninvoiced. To approve such a subscription, name it in the request.
+    `blocked` says which data is missing for other invoices, such as a customer's address.
+    """
 
     issued: list[str]
     waiting: list[str]
@@ -122,7 +126,8 @@ class WaivedResponse(Answer):
 
 
 class VoidedResponse(Answer):
-    """The number of the voided invoice, and of the one that replaces it, if any."""
+    """The number of the voided invoice, and the number of its replacement invoice, if there is a
+    replacement."""
 
     voided: str
     replaced_by: str | None

@@ -1,4 +1,4 @@
-"""Billing's overview of all subscriptions, for the console's Today."""
+"""Billing's summary of all subscriptions, which the console shows on its Today screen."""
 
 from __future__ import annotations
 

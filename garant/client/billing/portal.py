@@ -1,6 +1,7 @@
-"""Billing's answers and endpoints for the portal.
+"""Billing's endpoints and response models for the customer portal.
 
-Each answer names its own fields, so that nothing that staff typed, and no staff id, gets to a customer.
+These models do not inherit from the models for staff. Each lists its fields explicitly, so that staff ids and
+internal notes cannot reach a customer.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class OwnAccount(Answer):
 
 
 class OwnInvoice(Answer):
-    """An invoice or a credit note."""
+    """An invoice or a credit note, as the portal shows it to the customer."""
 
     number: str
     kind: Literal["invoice", "credit-note"]
@@ -67,7 +68,7 @@ class OwnCredit(Answer):
 
 
 class OwnEntry(Answer):
-    """A revision of a credit, or what was done with it."""
+    """A ledger entry of a credit as the customer sees it, such as a revision or a deduction on an invoice."""
 
     kind: str
     amount: MoneyText

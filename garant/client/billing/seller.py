@@ -1,4 +1,4 @@
-"""Billing's answers and endpoints for the seller, who sends the invoices."""
+"""Billing's endpoints and response models for the seller, which is the company that issues the invoices."""
 
 from __future__ import annotations
 
@@ -18,22 +18,23 @@ SWISS_RATES: list[JsonValue] = [
     {"since": "2018-01-01", "percent": "7.7"},
     {"since": "2024-01-01", "percent": "8.1"},
 ]
-"""The standard rate of VAT in Switzerland."""
+"""The standard Swiss VAT rates, each with the date from which it applies."""
 SALES_TAX = ("BR", "CA", "IN", "MY", "PR", "US")
 """Countries with a sales tax, or a tax that depends on the customer's state. Garant calculates neither."""
 ALWAYS = date(1970, 1, 1)
-"""The date of a rate that was entered without one."""
+"""The start date that is stored for a VAT rate which was entered without a date."""
 EUR_QR_IBAN_ENDS = date(2027, 11, 1)
-"""From then on a QR-IBAN is for CHF only (QR-bill 2.4). Version 2.3 allows it for EUR too."""
+"""The date from which a QR-IBAN can no longer be used for payments in EUR. Version 2.3 of the QR-bill allows
+CHF and EUR, but version 2.4 allows only CHF."""
 
 
 def is_qr_iban(account: str) -> bool:
-    """Whether the account takes payments with a QR reference only."""
+    """Whether `account` is a Swiss QR-IBAN, which accepts only payments that have a QR reference."""
     return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
 
 
 class RateFrom(Answer):
-    """A rate of VAT from a date on."""
+    """A VAT rate in percent, and the date from which it applies."""
 
     model_config = ConfigDict(extra="forbid", frozen=True, from_attributes=False)
 
@@ -42,20 +43,23 @@ class RateFrom(Answer):
 
 
 def _own_rates(rates: tuple[RateFrom, ...], info: ValidationInfo) -> tuple[RateFrom, ...]:
-    """Sorts the rates. A seller abroad loses the Swiss ones, which are the default or left from a move."""
+    """Sorts the VAT rates by date, and removes the Swiss rates if the seller is outside Switzerland and
+    Liechtenstein. Such a seller has the Swiss rates only as the default, or from before a change of country.
+    """
     if info.data.get("country") not in SWISS:
         rates = tuple(one for one in rates if one.model_dump(mode="json") not in SWISS_RATES)
     return tuple(sorted(rates, key=lambda rate: rate.since))
 
 
 class Seller(Party):
-    """What the settings file says about whoever sends the invoices."""
+    """The details of the company that issues the invoices: its address, tax numbers and bank accounts."""
 
     vat_number: VatNumber = Field()
-    """"" for a seller who is not registered for VAT: then invoices have none. With `charges_no_tax` or a
-    `tax_number` it may be left out."""
+    """The seller's VAT number, or "" if the seller is not registered for VAT. `charges_vat` says whether
+    invoices have VAT. The field may be omitted only if `charges_no_tax` or `tax_number` is set."""
     accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(default={})
-    """The IBAN for each currency; that for CHF may be a QR-IBAN. Statements need none."""
+    """The seller's IBAN for each currency. The IBAN for CHF may be a QR-IBAN. Monthly statements need no
+    IBAN."""
     payment_days: int = Field(default=30, ge=0, le=365)
     vat_rates: Annotated[tuple[RateFrom, ...], AfterValidator(_own_rates)] = Field(
         default_factory=lambda: tuple(map(RateFrom.model_validate, SWISS_RATES)),
@@ -63,22 +67,25 @@ class Seller(Party):
         validate_default=True,
     )
     invoice_prefix: Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}$")] = ""
-    """What numbers begin with, before the year."""
+    """The text that comes before the year in each invoice number."""
     reference_prefix: Annotated[str, StringConstraints(pattern="^[0-9]{0,12}$")] = ""
     """Digits that the bank wants at the beginning of QR references."""
     email: Email = ""
     phone: TextLine = ""
     website: TextLine = ""
     legal_notice: LongLine = Field(default="", exclude_if=lambda text: not text)
-    """Printed below each invoice, such as the company's register entry and directors."""
+    """A text that is printed at the bottom of each invoice, such as the company's register entry and
+    directors."""
     charges_no_tax: bool = Field(default=False, exclude_if=lambda chosen: not chosen)
-    """Whether invoices have no tax, wherever the customer is."""
+    """If true, invoices have no tax, whatever the customer's country."""
     no_tax_reason: LongLine = Field(default="", exclude_if=lambda text: not text)
-    """What invoices say with `charges_no_tax`, such as the law that exempts a small business."""
+    """The explanation that is printed on invoices if `charges_no_tax` is set, such as the law that exempts a
+    small business."""
     tax_number: TextLine = Field(default="", exclude_if=lambda text: not text)
-    """A national number that is no VAT number, such as a German Steuernummer or an American EIN."""
+    """A national tax number other than a VAT number, such as a German Steuernummer or an American EIN."""
     payment_instructions: Paragraph = Field(default="", exclude_if=lambda text: not text)
-    """How to pay, in any currency: printed beside the IBAN, or in place of one."""
+    """A text that tells customers how to pay. It is printed beside the IBAN, or instead of an IBAN for a
+    currency that has none."""
 
     @model_validator(mode="before")
     @classmethod
@@ -89,7 +96,8 @@ class Seller(Party):
 
     @property
     def charges_vat(self) -> bool:
-        """Whether domestic invoices have VAT. In Germany a Steuernummer is enough for that."""
+        """Whether the seller charges VAT on domestic invoices. That needs a VAT number, or in Germany a
+        Steuernummer."""
         has_number = self.vat_number or (self.country == "DE" and self.tax_number)
         return bool(has_number) and not self.charges_no_tax
 
@@ -98,8 +106,12 @@ class Seller(Party):
         return self.country in SWISS
 
     def account_for(self, currency: str) -> str:
-        """The account number for a currency, without blanks; "" where the payment instructions take its
-        place. Raises ValueError where there is neither, or the number is impossible."""
+        """Returns the IBAN for `currency` without spaces, or "" if the seller has payment instructions
+        instead.
+
+        Raises ValueError if the IBAN is invalid, or if the seller has neither an IBAN nor payment
+        instructions.
+        """
         from stdnum import iban
         from stdnum.exceptions import ValidationError as InvalidNumber
 
@@ -114,10 +126,10 @@ class Seller(Party):
             raise ValueError(f"accounts.{currency}: {number!r} is not an IBAN: {error}") from None
 
     def check_account(self, currency: str, issued_on: date | None = None) -> None:
-        """Raises ValueError unless customers can pay into the account for a currency.
+        """Raises ValueError unless customers can pay into the seller's account for `currency`.
 
-        A QR-IBAN is for CHF only. One that is there for EUR already serves for invoices `issued_on` a date
-        while they are due before banks stop accepting that.
+        A QR-IBAN is for CHF only, with one exception. An existing QR-IBAN for EUR is accepted if `issued_on`
+        is given and an invoice of that date is due before `EUR_QR_IBAN_ENDS`.
         """
         if not is_qr_iban(self.account_for(currency)) or currency == "CHF":
             return

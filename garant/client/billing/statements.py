@@ -1,4 +1,4 @@
-"""Billing's answers and endpoints for monthly statements."""
+"""Billing's endpoints and response models for monthly statements."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ Outcome = Literal[
 
 
 class CreditPart(Answer):
-    """What has become of a part of a credit. The parts of a credit add up to its total."""
+    """A portion of a credit with one outcome, such as the amount that one invoice deducted. The parts of a
+    credit add up to its total."""
 
     outcome: Outcome
     amount: Money
@@ -33,7 +34,8 @@ class CreditRevision(Answer):
 
 
 class StatementCredit(Answer):
-    """A credit as it stands in the ledger when the statement is made."""
+    """A credit on a monthly statement, with the state that it has in the ledger when the statement is
+    created."""
 
     credit: str
     subscription: str
@@ -51,7 +53,7 @@ class StatementCredit(Answer):
 
 
 class Statement(Answer):
-    """A customer's month."""
+    """A customer's monthly statement, with uptime, response times and credits."""
 
     account: str
     month: str

@@ -1,4 +1,4 @@
-"""Billing's answers and endpoints for Stripe as the source of subscriptions."""
+"""Billing's endpoints and response models for synchronising subscriptions from Stripe."""
 
 from __future__ import annotations
 

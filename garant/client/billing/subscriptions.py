@@ -1,4 +1,4 @@
-"""Billing's answers and endpoints for subscriptions, their plans and their closed months."""
+"""Billing's endpoints and response models for subscriptions, their plans and their closed months."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ class TargetDependentsResponse(Answer):
 
 
 class ComingChange(Answer):
-    """What a subscription is from the local date `effective_on` on."""
+    """A scheduled change of a subscription: the deployment, targets, price and plan that apply from the local
+    date `effective_on`."""
 
     effective_on: date
     deployment: str
@@ -43,7 +44,8 @@ class PromiseResponse(Answer):
 
 
 class SubscriptionResponse(Answer):
-    """The fields about plans are left out unless the terms have plans, or the subscription ever had one."""
+    """A subscription and its scheduled changes. The fields about plans are present only if the terms have
+    plans, or if the subscription has ever had a plan."""
 
     account: str
     subscription: str
@@ -62,7 +64,8 @@ class SubscriptionResponse(Answer):
 
 
 class SubscriptionSummary(Answer):
-    """A subscription's plan and price today, or on its first day if that is to come."""
+    """A subscription's current plan and price. For a subscription that has not started yet, these are the
+    values on its first day."""
 
     account: str
     plan: str | None
@@ -74,8 +77,8 @@ class SubscriptionSummary(Answer):
 
 
 class SubscriptionEventResponse(Answer):
-    """Something that was recorded about a subscription. `author`: the staff id of whoever did it; null: a
-    program."""
+    """An event in the history of a subscription. `author` is the staff id of the person who caused the event,
+    or null if a program caused it."""
 
     sequence: int
     recorded_at: TimeText
@@ -84,7 +87,7 @@ class SubscriptionEventResponse(Answer):
 
 
 class PeriodResponse(Answer):
-    """A calendar quarter or year that is judged as a whole."""
+    """The uptime of a whole calendar quarter or year, for terms that promise uptime by quarter or by year."""
 
     measured_ms: int
     down_ms: int
@@ -101,7 +104,7 @@ class YearResponse(PeriodResponse):
 
 
 class MonthResponse(Answer):
-    """A closed month of a subscription."""
+    """The uptime of a subscription in a month that the SLA service has closed."""
 
     subscription: str
     month: Annotated[str, BeforeValidator(lambda day: f"{day:%Y-%m}")]
@@ -128,7 +131,8 @@ class QuotaWarningResponse(Answer):
 
 
 class QuotaMismatchResponse(Answer):
-    """The support `hours` that an annual price includes, where `per_hour` is implausible in its currency."""
+    """A warning that the support quota of the terms seems meant for another currency. With one support hour
+    for each `per_hour` of the price, `annual_price` would include `hours` support hours."""
 
     currency: str
     annual_price: str
@@ -142,7 +146,8 @@ class TakenIdsResponse(Answer):
 
 
 class RegionResponse(Answer):
-    """Billing's copy of these fields of the vendor's profile. Each is empty until it is set."""
+    """Billing's copy of the country, currency, language and time zone in the vendor's profile. Each of these
+    is empty until an administrator sets it."""
 
     country: str = ""
     currency: str = ""

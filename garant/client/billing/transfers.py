@@ -1,4 +1,5 @@
-"""Billing's answers and endpoints for credits that a connector transfers to another billing system."""
+"""Billing's endpoints and response models for credits that a connector transfers to another billing
+system."""
 
 from __future__ import annotations
 
