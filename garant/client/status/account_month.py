@@ -1,6 +1,7 @@
-"""One customer's figures of one month: `GET /accounts/ACCOUNT/months/2027-01` of the status service.
+"""One customer's figures for one month, from the status service's `GET /accounts/ACCOUNT/months/2027-01`.
 
-Nothing here is about another customer, and staff typed nothing but the names of the customer's targets.
+The response is safe to show to that customer. It has no data about other customers, and the only texts by
+staff in it are the names of the customer's targets.
 """
 
 from __future__ import annotations
@@ -16,12 +17,14 @@ from garant.client.status.figures import Figures
 from garant.client.status.late_facts import LateFact
 
 ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
-"""`missed`: the deadline has passed and there is no response. `no-deadline`: no subscription covers the
-ticket, or its terms promise none."""
+"""Whether a ticket's deadline was met. `missed` means that the deadline has passed and there is still no
+response. `no-deadline` means that no subscription covers the ticket, or that the terms set no deadline for
+it."""
 
 
 class Uptime(Figures):
-    """The uptime of a month, a quarter or a year; of an open one, so far."""
+    """The uptime of a month, a quarter or a year. For a period that has not ended, the figures cover the time
+    so far."""
 
     period: str = Field(description="Such as 2027-01 or 2027-Q1")
     window_ms: int
@@ -37,7 +40,8 @@ class Uptime(Figures):
 
 
 class Outage(Figures):
-    """An outage with all its time, also what lies in other months."""
+    """An outage that touches the month. Its start, end and `down_ms` cover the whole outage, including any
+    part in other months."""
 
     starts_at: Time
     ends_at: Time
@@ -49,7 +53,8 @@ class Outage(Figures):
 
 
 class CorrectedTime(Figures):
-    """Time of the month whose state a person has corrected or imported. Those of a target do not overlap."""
+    """An interval of the month for which a person has corrected or imported a target's state. The intervals
+    of one target do not overlap."""
 
     target: str
     starts_at: Time
@@ -58,7 +63,7 @@ class CorrectedTime(Figures):
 
 
 class Work(Figures):
-    """Work that counts towards the quota."""
+    """An entry of support work that counts towards the subscription's support quota."""
 
     ticket: str
     entry: str
@@ -77,7 +82,8 @@ class Quota(Figures):
 
 
 class TerminationRight(Figures):
-    """The customer may terminate: at least `missed` of the last `of` periods were below a percentage."""
+    """The customer's right to terminate, which arose because uptime was too low in at least `missed` of the
+    last `of` periods."""
 
     missed: int
     of: int
@@ -86,7 +92,8 @@ class TerminationRight(Figures):
 
 
 class ZeroCredit(Figures):
-    """A credit of which a cap or the minimum has left nothing."""
+    """A credit that was reduced to zero by a cap, or because it did not exceed the minimum amount in the
+    terms."""
 
     cause: str = Field(description="uptime, outage or response")
     name: str = Field(description="The period, the instant at which the outage began, or the ticket")
@@ -94,7 +101,8 @@ class ZeroCredit(Figures):
 
 
 class Consequences(Figures):
-    """What the present month and the twelve before it have led to for a subscription, besides credits."""
+    """A subscription's latest right to terminate and its credits that were reduced to zero, in the current
+    month and the twelve months before."""
 
     subscription: str
     termination: TerminationRight | None = Field(description="The latest")
@@ -125,12 +133,13 @@ class SubscriptionMonth(Figures):
 
     @property
     def length(self) -> PeriodLength:
-        """The length of the period in which the month is judged."""
+        """Whether the uptime promise that covers this month is for a month, a quarter or a year."""
         return "year" if self.year else "quarter" if self.quarter else "month"
 
 
 class Resolution(Figures):
-    """By when a ticket had to be closed, and whether it was. `missed`: it is overdue and still open."""
+    """A ticket's resolution deadline, and whether the ticket was closed in time. The outcome `missed` means
+    that the ticket is overdue and still open."""
 
     due_at: Time
     resolved_at: Time | None
@@ -147,7 +156,7 @@ class SeverityChange(Figures):
 
 
 class TicketChanges(Figures):
-    """How a ticket's severity and deadlines came to be what they are."""
+    """The history of a ticket's severity, with the original deadlines and the deadlines after each change."""
 
     first_deadlines: dict[str, Time] = Field(
         description="The first `response` and `resolution` deadline, where it has another one now, or none"

@@ -1,4 +1,5 @@
-"""The alerts that staff were sent, and whom they reached."""
+"""The status service's endpoints for the alerts that were sent to staff, with the delivery state of each
+alert."""
 
 from __future__ import annotations
 
@@ -34,7 +35,8 @@ LISTED_ON_REQUEST = (
     *("iban.changed", "ticket.quarantined", "budget.may_terminate"),
     *("condition.began", "condition.ended"),
 )
-"""The types of alerts that older programs would refuse."""
+"""The alert types that `GET /alerts` returns only if its parameter `also` names them, because older clients
+would fail on these types."""
 LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
 GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)
 SEND_TEST_ALERT = Endpoint("POST", "/alerts/test", SentAlert)

@@ -1,7 +1,7 @@
-"""Error budgets: the downtime that a subscription's open period still allows, and what more of it
-would cost.
+"""Error budgets: how much more downtime a subscription can have in its current period before it misses the
+uptime target, and how much credit further downtime would cost.
 
-A `Budget` has nothing about another customer, and nothing that staff typed.
+A `Budget` is safe to show to its customer: it has no data about other customers, and no text by staff.
 """
 
 from __future__ import annotations
@@ -18,16 +18,20 @@ class TargetDowntime(Figures):
 
 
 class NextCredit(Figures):
-    """The next point at which more downtime costs more: beyond the smallest breach, or beyond the present
-    one. Where every millisecond earns a credit, an hour further. Under `even_if_met` it can come before
-    the breach."""
+    """The next point at which further downtime raises the credit, such as the next tier.
+
+    That point lies beyond the shortest outage that would miss the uptime target, or beyond the present
+    downtime if the target is already missed. Under the rule `exact`, where the credit rises continuously, the
+    point is one hour further. With `even_if_met`, the point can come before the target is missed.
+    """
 
     after_ms: int = Field(description="Further downtime, in one stretch")
     credit: Money = Field(description="What it adds to the expected credit")
 
 
 class OngoingOutage(Figures):
-    """The outage that has not ended, with all its time, also what lies in an earlier period."""
+    """A subscription's ongoing outage. Its start and `down_ms` cover the whole outage, including any part in
+    an earlier period."""
 
     starts_at: Time
     down_ms: int
@@ -37,8 +41,8 @@ class OngoingOutage(Figures):
 
 
 class Budget(Figures):
-    """The error budget of one subscription, if its measured targets are up for the rest of the period, and
-    the others stay unmeasured."""
+    """The error budget of one subscription. The figures assume that its measured targets are up for the rest
+    of the period, and that its unmeasured targets stay unmeasured."""
 
     account: str
     subscription: str
@@ -75,12 +79,14 @@ class Budget(Figures):
 
     @property
     def is_down(self) -> bool:
-        """Whether the budget is being used now."""
+        """Whether the subscription is using up its error budget now: a target is down outside excluded
+        maintenance."""
         return bool(self.down_targets) and not self.is_in_maintenance
 
 
 class Stake(Figures):
-    """The credits of several budgets in one currency."""
+    """The sums of the expected credits and of the possible further credits of several error budgets, in one
+    currency."""
 
     currency: str
     expected_credit: Money
@@ -89,7 +95,11 @@ class Stake(Figures):
 
 
 class BudgetCause(Figures):
-    """The budgets that one target is using now, or has used most of. Each budget has one cause."""
+    """A summary of the error budgets that are attributed to one target.
+
+    Each budget is attributed to a single target: the target that is down now, or else the target that has
+    caused most of the budget's downtime.
+    """
 
     target: str | None = Field(description="Null for the budgets of which nothing is used")
     target_name: str | None = Field(default=None, description="Null where it has none")
@@ -106,7 +116,7 @@ class BudgetCause(Figures):
 
 
 class CurrentUptime(Figures):
-    """The uptime so far in an open period."""
+    """The uptime so far in a month, quarter or year that has not ended."""
 
     accounts: list[str] = Field(description="Those that have a subscription with these figures")
     period: str = Field(description="Such as 2027-01 or 2027-Q1")

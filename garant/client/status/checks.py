@@ -6,7 +6,7 @@ from garant.client.answer import Answer, Field
 
 
 def is_unset(value: object) -> bool:
-    """Whether an option is left out of the JSON."""
+    """Whether an option has no value (None or an empty list), and is therefore left out of the JSON."""
     return value is None or value == []
 
 
@@ -16,7 +16,7 @@ class HeaderResponse(Answer):
 
 
 class OptionsResponse(Answer):
-    """The options that are set for a check. The request `ProbeOptions` describes each field."""
+    """The options that are set for a check. The request model `ProbeOptions` describes each field."""
 
     host: str | None = Field(None, exclude_if=is_unset)
     status: str | None = Field(None, exclude_if=is_unset)

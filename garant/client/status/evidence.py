@@ -40,8 +40,12 @@ T = TypeVar("T", bound=SignedEvidence)
 
 
 def wait_for_evidence(status: ServiceClient, endpoint: Endpoint[T | None], account: str) -> T:
-    """Asks until the file is ready. Raises RequestRefused or TokenMissing if the service cannot provide it,
-    and a plain OperatorError if the account has no evidence, whoever builds it."""
+    """Polls the status service until the account's evidence file is ready, and returns the file.
+
+    Raises RequestRefused or TokenMissing if this service cannot provide the file. Raises a plain
+    OperatorError if no evidence file can exist for the account, so that building the file elsewhere would
+    fail too.
+    """
     began, waited_s = monotonic(), 0.0
     try:
         while (answer := status.call(endpoint, account, waited_s=waited_s)) is None:

@@ -1,4 +1,4 @@
-"""The base of the answers with customers' figures, and of alerts."""
+"""The base class of the response models for customers' figures and for alerts."""
 
 from __future__ import annotations
 
@@ -6,6 +6,6 @@ from garant.client.answer import Answer, ConfigDict
 
 
 class Figures(Answer):
-    """A field that a newer service has added is ignored."""
+    """An immutable response model. It ignores unknown fields, so that a newer service can add fields."""
 
     model_config = ConfigDict(frozen=True)

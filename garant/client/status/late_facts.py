@@ -1,4 +1,5 @@
-"""What was recorded late, and what it changed."""
+"""Late facts: events that changed a customer's results after the fact, such as a backdated correction of
+downtime."""
 
 from __future__ import annotations
 
@@ -12,44 +13,52 @@ LateKind = Literal[
     "state", "correction", "import", "maintenance", "start", "price", "plan", "targets", "change", "end",
     "terms", "severity", "response", "closing", "reopening", "withdrawal", "requests",
 ]  # fmt: skip
-"""`change`: of more than one of price, plan and targets, or any event that has no kind of its own."""
+"""The kind of event behind a late fact. `change` means that more than one of price, plan and targets changed
+at once, or that no other kind fits the event."""
 FieldValue = bool | int | str | None
 
 
 @dataclass(frozen=True)
 class FieldChange:
-    """A right, a condition of payment or another result that a late fact changed. What is false is null."""
+    """A result that a late fact changed, such as the right to terminate, with its value before and after. The
+    value false is given as null."""
 
     field: str
-    """Such as `may_terminate`, `claim`, `is_forfeited`, `quota_minutes` or `uncovered`."""
+    """The name of the changed result, such as `may_terminate`, `claim`, `is_forfeited`, `quota_minutes` or
+    `uncovered`."""
     before: FieldValue
     after: FieldValue
     credit: str | None = None
-    """The credit whose condition it is."""
+    """The id of the credit that the changed field belongs to, or None if the field is not about a credit."""
 
 
 @dataclass(frozen=True)
 class LateFact:
-    """What a late event, or several that were recorded together, did to one month of a subscription or to one
-    ticket. "Before" is what would stand today without it and without the late facts after it."""
+    """The effect of an event that was recorded late on one month of a subscription, or on one ticket. Events
+    that were recorded together, such as an import, form one late fact.
+
+    The "before" fields hold the results that would apply today without this late fact and without all later
+    late facts.
+    """
 
     kind: LateKind
     recorded_at: Time
     stated_at: Time
-    """The earliest time that it states."""
+    """The earliest time that the late event refers to, such as the start of a corrected outage."""
     subscription: str
     month: str
     missed_before: bool
     missed_after: bool
-    """Whether the promised uptime, or the ticket's first response, is missed."""
+    """Whether the uptime target, or the ticket's first-response deadline, is missed after the late event."""
     down_before_ms: int
     down_after_ms: int
     credit_before: Money
     credit_after: Money
-    """The sum of the credits for the month, the outages that began in it and the responses due in it."""
+    """The sum of the credits after the late event. It covers the month's uptime, the outages that began in
+    the month, and the responses that were due in the month."""
     currency: str
     credits: tuple[str, ...] = ()
-    """The ids of the credits that it changed."""
+    """The ids of the credits that the late event changed."""
     ticket: str | None = None
     targets: tuple[str, ...] = ()
     authors: tuple[str, ...] = ()
@@ -57,14 +66,22 @@ class LateFact:
     resolution_missed_before: bool = False
     resolution_missed_after: bool = False
     changes: tuple[FieldChange, ...] = ()
-    """What it did to all other results. A quota year belongs to the month in which it began."""
+    """The changes that the late event made to any other result. A change to a support quota is listed under
+    the month in which the quota's year began."""
     detail: str = ""
-    """Narrows `kind`: a count that is `overruling` measured downtime or ends in the `future`, the `lowering`
-    of a severity, the closing of an `unanswered` ticket, `work` on one, or the `extension` of a past end."""
+    """A more specific description of the late event than `kind`. It is empty, or one of these values:
+
+    - `overruling`: a request count overrules measured downtime.
+    - `future`: a request count ends in the future.
+    - `lowering`: a ticket's severity was lowered.
+    - `unanswered`: a ticket was closed without a response.
+    - `work`: work on a ticket was logged or corrected.
+    - `extension`: a subscription's end was moved to a later date, or its cancellation was withdrawn.
+    """
 
 
 def for_customer(fact: LateFact) -> LateFact:
-    """The fact without what only staff may see."""
+    """Returns a copy of `fact` without the fields that only staff may see: targets, authors and reasons."""
     return replace(fact, targets=(), authors=(), reasons=())
 
 

@@ -1,4 +1,5 @@
-"""The locations that report over HTTPS: agents, and the monitors that the vendor already has."""
+"""The status service's endpoints for probe locations that report over HTTPS: Garant's agents, and the
+vendor's third-party monitors."""
 
 from __future__ import annotations
 
@@ -27,7 +28,8 @@ class RemoteLocation(Answer):
 
 
 class ReportedName(Answer):
-    """Something that a monitor has reported on, and what it said last."""
+    """A system that a third-party monitor has reported on, under the monitor's name for it, with its latest
+    state."""
 
     name: str
     target: str | None = Field(description="null: it belongs to no target yet")
@@ -37,7 +39,8 @@ class ReportedName(Answer):
 
 
 class SuggestedCorrection(Answer):
-    """A time that a monitor reported too late, and in which the target's history says otherwise."""
+    """A correction of downtime that Garant suggests to staff. A monitor reported this interval too late to be
+    counted, and the target's history has a different state for it."""
 
     id: str
     location: str

@@ -1,6 +1,7 @@
-"""The signed list that a statement carries: one line of JSON, followed by its signature line.
+"""The signed list of outages, uptime results and credits that is attached to a monthly statement. The file
+has one line of JSON, followed by a line with the signature.
 
-Customers keep these for years, so a new field needs a default.
+Customers keep these files for years, and old files must stay readable, so every new field needs a default.
 """
 
 from __future__ import annotations
@@ -15,11 +16,13 @@ from garant.client.status.figures import Figures
 ATTACHMENT = "signed-list.jsonl"
 """The list's file name inside the PDF."""
 TZDATA_VERSION = r"^[0-9][0-9a-z.]{0,19}$"
-"""The vendor names the version, and the customer is told to put it into a command."""
+"""The pattern for a tzdata version. It is strict because the value comes from the vendor's file, and Garant
+shows it to the customer as part of a `pip install` command."""
 
 
 class SignedOutage(Figures):
-    """An outage that was still going on ends at its last observation."""
+    """An outage in the signed list. If the outage was still ongoing, `ends_at` is the time of its last
+    observation."""
 
     subscription: str
     starts_at: Time
@@ -28,7 +31,7 @@ class SignedOutage(Figures):
 
 
 class SignedVerdict(Figures):
-    """The result of a closed month, quarter or year."""
+    """The uptime of a closed month, quarter or year in the signed list, and whether it met the target."""
 
     subscription: str
     period: str
@@ -45,8 +48,8 @@ class SignedCredit(Figures):
 
 
 class MonthlyList(Figures):
-    """An account's month according to the journal entries recorded up to `through`. With no `month`, it
-    covers the account's whole history."""
+    """An account's outages, uptime results and credits for one month, according to the journal entries that
+    were recorded up to `through`. If `month` is None, the list covers the account's whole history."""
 
     type: Literal["MonthlyList"] = "MonthlyList"
     account: str
@@ -58,4 +61,5 @@ class MonthlyList(Figures):
     credits: list[SignedCredit]
     rules: int | None = None
     tzdata: str | None = Field(default=None, pattern=TZDATA_VERSION)
-    """The versions of the rules and of the time zones that the figures follow; None up to release 0.3.0."""
+    """The version of the time zone database with which the figures were calculated. Like `rules`, the version
+    of the calculation rules, it is None in lists from release 0.3.0 and earlier."""

@@ -1,4 +1,4 @@
-"""The status page, and the components that incidents and maintenance can be about."""
+"""The status service's endpoint that describes the status page and lists its components."""
 
 from __future__ import annotations
 

@@ -10,11 +10,11 @@ from garant.client.fields import Time
 from garant.client.status.figures import Figures
 
 MONTHS_MOST = 120
-"""The longest period."""
+"""The maximum number of months that one report can cover."""
 
 
 class ReportUptime(Figures):
-    """The uptime of subscriptions' closed months."""
+    """The combined uptime of the subscriptions in a report. Only closed months are included."""
 
     measured_ms: int
     down_ms: int
@@ -40,7 +40,8 @@ class ReportCredits(Figures):
 
 
 class ReportResponses(Figures):
-    """Tickets with a deadline, by what became of their first response, or of their resolution."""
+    """The numbers of tickets that met or missed their deadline. The model is used both for first responses
+    and for resolutions."""
 
     in_time: int
     late: int

@@ -17,14 +17,15 @@ Measuring = Literal["measured", "silent", "removed"]
 
 
 class Condition(StrEnum):
-    """The condition of a component at an instant: that of its worst target."""
+    """The state of a status page component at one instant, which is the worst state among the component's
+    targets."""
 
     UP = "up"
     DOWN = "down"
     UNMEASURED = "unmeasured"
-    """Nobody could tell whether it was up."""
+    """The probes could not determine whether the target was up."""
     SILENT = "silent"
-    """No report has arrived for too long, or none yet."""
+    """No probe result has arrived for too long, or no result has ever arrived."""
 
 
 class ResultResponse(Answer):
@@ -89,7 +90,8 @@ class CorrectionResponse(Answer):
 
 
 class ImportedHistoryResponse(Answer):
-    """The time that history from a former monitor spans, and who imported the last of it when."""
+    """The time range of the history that was imported from a former monitor, with the author and the time of
+    the latest import."""
 
     starts_at: TimeText
     ends_at: TimeText
@@ -98,7 +100,9 @@ class ImportedHistoryResponse(Answer):
 
 
 class RequestCountResponse(Answer):
-    """An interval of counted requests. What a later count has left of it has the numbers of the whole."""
+    """The numbers of requests and of failed requests in a time interval. If a later count has replaced part
+    of the interval, the times cover only the remaining part, but the numbers are still those of the original
+    interval."""
 
     starts_at: TimeText
     ends_at: TimeText
@@ -138,7 +142,8 @@ class GroupResponse(Answer):
 
 
 class ProbingResponse(Answer):
-    """What one can choose for a target, and how many targets are in each state."""
+    """The probe locations and status page groups that can be chosen for a target, and the number of targets
+    in each state."""
 
     locations: list[LocationResponse]
     groups: list[GroupResponse]
@@ -146,7 +151,8 @@ class ProbingResponse(Answer):
 
 
 class MeasuringProblems(Answer):
-    """A target is measured if it is in `reported` and not in `problems`."""
+    """Shows which targets are not being measured. A target is measured if it is in `reported` and not in
+    `problems`."""
 
     problems: dict[str, Measuring] = Field(description="The targets that are known but not measured")
     reported: list[str] = Field(

@@ -1,4 +1,4 @@
-"""The published versions of the terms, with the journal's verdict on each."""
+"""The published versions of the terms, and whether the SLA service has accepted or rejected each version."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ class TermsResponse(Answer):
 
     @property
     def first_day(self) -> date:
-        """`effective_on`, or the earliest date for terms that apply from the beginning."""
+        """The date on which the terms take effect, or `date.min` for terms that apply from the beginning."""
         return self.effective_on or date.min
 
 
 class TermsWarning(Answer):
-    """Something that valid terms do, and their author may not expect."""
+    """A warning about terms that are valid, but have an effect that their author may not expect."""
 
     code: str
     path: list[str | int] = Field(description="Keys and indexes, from the top of the request")

@@ -1,4 +1,5 @@
-"""The webhooks that announcements and alerts are posted to, and their calls."""
+"""The webhooks to which the status service posts announcements and alerts, and the log of their
+deliveries."""
 
 from __future__ import annotations
 
