@@ -1,4 +1,5 @@
-"""When the installation was last backed up, and what staff must review after a restore."""
+"""Support's endpoints for the time of the last backup, and for the review that staff must do after a
+restore."""
 
 from __future__ import annotations
 

@@ -14,10 +14,11 @@ from garant.client.endpoint import Endpoint
 
 @dataclass(frozen=True)
 class Contact:
-    """A person of a customer.
+    """A contact person at a customer.
 
-    `addresses` are in lower case; we write to the first one. `notifications`: whether warnings and notices
-    go to this person. `subscription`: the one this person writes about, where the account has several.
+    `addresses` are the person's email addresses in lower case, and support writes to the first address.
+    `notifications` says whether the person gets warnings and notices. If the account has several
+    subscriptions, `subscription` is the subscription that this person's tickets belong to.
     """
 
     contact: str
@@ -31,7 +32,8 @@ class Contact:
 
 @dataclass(frozen=True)
 class Recipient:
-    """Somebody to write to. `contact` is None for our own staff, and for people who are not contacts."""
+    """The recipient of an email. `contact` is None for the vendor's staff, and for other people who are not
+    contacts."""
 
     address: str
     name: str
@@ -40,7 +42,7 @@ class Recipient:
 
 
 class Account(Answer):
-    """A customer."""
+    """A customer's account, with its contacts, its current subscriptions and its number of open tickets."""
 
     account: str
     contacts: list[str] = Field(description="The names of its people, or their addresses")
@@ -49,8 +51,8 @@ class Account(Answer):
 
 
 class RemainingQuota(Answer):
-    """What is left of a subscription's year; `left_minutes` is negative where more was worked than is
-    included."""
+    """The support minutes that are used and left in one year of a subscription. `left_minutes` is negative if
+    more work was logged than the quota includes."""
 
     account: str
     subscription: str
@@ -63,7 +65,8 @@ class RemainingQuota(Answer):
 
 
 class ErasedContact(Answer):
-    """How much was erased now, and what staff still have to look at."""
+    """The result of erasing a contact: how many records of each kind were erased, and which emails staff must
+    still review by hand."""
 
     contact: str
     addresses: int

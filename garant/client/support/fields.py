@@ -1,4 +1,4 @@
-"""The kinds of fields that several routes of support's API have."""
+"""The field types that several endpoints of the support service share."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from garant.client.answer import AfterValidator, BeforeValidator, StringConstrai
 from garant.time import parse_instant
 
 StaffId = Annotated[str, StringConstraints(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f\x7f]+$")]
-"""A member of our own staff, as the identity provider and the header `Garant-Author` name them."""
+"""The id of a member of the vendor's staff, as it appears at the identity provider and in the header
+`Garant-Author`."""
 
 
 def _parse_time(value: Any) -> int:
@@ -18,7 +19,7 @@ def _parse_time(value: Any) -> int:
 
 
 def check_one_line(value: str) -> str:
-    """The text. Raises ValueError if it has several lines or control characters."""
+    """Returns `value` unchanged. Raises ValueError if it has several lines or control characters."""
     if not value.isprintable():
         raise ValueError("write it in one line, without control characters")
     return value
@@ -29,7 +30,8 @@ RequestTime = Annotated[
     BeforeValidator(_parse_time),
     WithJsonSchema({"type": "string", "format": "date-time", "examples": ["2026-11-01T08:00:00.000Z"]}),
 ]
-"""An instant that a caller sends as text; here it is in ms."""
+"""An instant in a request. The caller sends RFC 3339 text, which is parsed to milliseconds since the
+epoch."""
 Line = Annotated[
     str, StringConstraints(strip_whitespace=True, max_length=300), AfterValidator(check_one_line)
 ]

@@ -1,4 +1,5 @@
-"""The vendor's own help desks, and the accounts of their organizations."""
+"""Support's endpoints for external help desks such as Zendesk, and for matching their organizations to
+Garant's accounts."""
 
 from __future__ import annotations
 
@@ -9,11 +10,11 @@ from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
 
 NO_SLA = "unknown"
-"""The account of an organization that has no SLA."""
+"""The special account id that marks a help desk's organization as having no SLA."""
 
 
 class PollStatus(Answer):
-    """How polling a help desk goes."""
+    """The status of polling an external help desk: when the last complete poll ran, and any current error."""
 
     desk: str
     title: str
@@ -35,7 +36,7 @@ class HelpDeskStatus(Answer):
 
 
 class Organization(Answer):
-    """A company in a help desk."""
+    """A customer organization in an external help desk, and the Garant account that it is matched to."""
 
     organization: str
     name: str

@@ -21,12 +21,12 @@ MessageState = Literal[
     "released",
     "discarded",
 ]
-"""What became of an email; `Message.state` describes each."""
+"""How support handled an incoming email. The description of `Message.state` explains each value."""
 SkipReason = Literal["answered", "read", "old"]
 
 
 class Attachment(Answer):
-    """A file in an email. `number` counts from 1."""
+    """A file that is attached to an email. `number` is its position among the attachments, starting at 1."""
 
     number: int
     name: str = Field(description="As the sender wrote it; may be empty")
@@ -35,7 +35,7 @@ class Attachment(Answer):
 
 
 class Message(Answer):
-    """An email that came in, and what became of it; what was erased is null."""
+    """An incoming email, and how support handled it. Fields whose personal data has been erased are null."""
 
     message: int
     received_at: Time
@@ -63,13 +63,13 @@ class Message(Answer):
 
 
 class MessageWithText(Message):
-    """The same with its text."""
+    """An incoming email, including the text of its body."""
 
     text: str | None
 
 
 class MessageWithFiles(MessageWithText):
-    """The same with the files that came with it; none where it was erased."""
+    """An incoming email, including its text and its attachments. An erased email has no attachments."""
 
     attachments: list[Attachment]
     forwarded_sender: str | None = Field(

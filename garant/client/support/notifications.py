@@ -1,4 +1,5 @@
-"""Support's own notifications, and the emails that billing and the status service hand over to it."""
+"""Endpoints for support's own notifications, and for the emails that support sends on behalf of billing and
+the status service."""
 
 from __future__ import annotations
 
@@ -10,11 +11,12 @@ from garant.client.fields import Time
 
 Kind = Literal["quota", "at-risk", "missed", "terms"]
 State = Literal["pending", "no-recipient", "written", "cancelled"]
-"""`no-recipient`: the account has nobody to write to; it is tried again. `written`: its emails are queued."""
+"""The state of a notification. `no-recipient` means that the account has no contact to email, so support
+retries later. `written` means that the notification's emails are queued in the outbox."""
 
 
 class PendingNotification(Answer):
-    """A notification whose emails are not written yet."""
+    """A notification whose emails have not been queued in the outbox yet."""
 
     notification: str
     kind: Kind
@@ -27,15 +29,16 @@ class PendingNotification(Answer):
 
 
 class NotificationState(Answer):
-    """The state of a notification's email in support's outbox. "bouncing": emails to this subscriber keep
-    coming back, so no more are sent."""
+    """The state of a status page notification in support's outbox. The state "bouncing" means that emails to
+    this subscriber keep bouncing, so support sends no more."""
 
     id: str
     state: str
 
 
 class AlertReceipt(Answer):
-    """What support did with an alert."""
+    """Support's response to a staff alert: whether support queued emails for the alert, and the ids of those
+    emails."""
 
     model_config = ConfigDict(frozen=True)
 
@@ -44,14 +47,18 @@ class AlertReceipt(Answer):
 
 
 class InvoiceEmailState(Answer):
-    """The state of the email in support's outbox."""
+    """The delivery state of an invoice email in support's outbox."""
 
     id: str
     state: str
 
 
 class InvoiceEmailDelivery(InvoiceEmailState):
-    """The same, with the document that the email has and the request for which it was sent."""
+    """The delivery state of an email with an invoice or credit note.
+
+    `number` is the number of that document. `resent_at` is the time (ms) at which staff asked to send the
+    document again, or null for the first email.
+    """
 
     number: str
     resent_at: int | None

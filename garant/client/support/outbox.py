@@ -10,12 +10,18 @@ from garant.client.fields import Time
 from garant.client.support.inbox import Attachment
 
 DeliveryState = Literal["waiting", "accepted", "refused", "bounced", "cancelled"]
-"""`accepted`: our relay has it. `refused`: our relay will never take it. `bounced`: it came back.
-`cancelled`: there was no reason any more to send it, staff gave it up, or its recipient was erased."""
+"""The delivery state of an outgoing email:
+
+- `waiting`: the mail relay has not accepted the email yet.
+- `accepted`: the mail relay has accepted the email.
+- `refused`: the mail relay has rejected the email permanently.
+- `bounced`: the email was returned as undeliverable.
+- `cancelled`: the email was no longer needed, staff gave up on it, or its recipient was erased.
+"""
 
 
 class ListedEmail(Answer):
-    """An email that we send, without its text."""
+    """An outgoing email in a list, without its subject and text."""
 
     id: str
     purpose: str
@@ -34,7 +40,8 @@ class ListedEmail(Answer):
 
 
 class EmailWithText(ListedEmail):
-    """An email that we send, with its text; null where it was erased, or is a link to sign in."""
+    """An outgoing email, including its text. The text is null if it was erased, or if it contains a sign-in
+    link."""
 
     subject: str | None
     text: str | None

@@ -13,7 +13,7 @@ from garant.client.support.profile import Brand, SeverityTexts
 
 
 class Vendor(Answer):
-    """Whose portal it is."""
+    """The vendor that runs the customer portal: its name, support address, time zone and branding."""
 
     name: str
     address: str = Field(description="The address that customers write to")
@@ -26,7 +26,7 @@ class Vendor(Answer):
 
 
 class SignedInContact(Answer):
-    """Whose a session is."""
+    """The customer's contact who is signed in to a portal session."""
 
     contact: str
     account: str
@@ -35,7 +35,7 @@ class SignedInContact(Answer):
 
 
 class NewSession(Answer):
-    """A session that has just begun."""
+    """A portal session that has just been created, with the secret that identifies it."""
 
     secret: str
     contact: str

@@ -1,4 +1,4 @@
-"""The vendor's profile: what an administrator sets on the Settings screen."""
+"""The vendor's profile, which an administrator edits on the console's Settings screen."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ MAX_LOGO_PIXELS = 16_000_000
 
 
 class Profile(Answer):
-    """Each field is empty until it is set. A value here wins over variables and files."""
+    """The vendor's names, branding and regional settings. Each field is empty until an administrator sets it.
+    A value that is set here overrides environment variables and configuration files."""
 
     company: str = ""
     product: str = ""
@@ -29,7 +30,7 @@ class Profile(Answer):
 
 @dataclass(frozen=True)
 class Brand:
-    """What pages, emails and PDFs show of the profile. `png` is the logo in base64."""
+    """The parts of the vendor's profile that pages, emails and PDFs use. `png` is the logo in base64."""
 
     company: str = ""
     product: str = ""
@@ -42,12 +43,17 @@ class Brand:
     languages: str = ""
 
     def plain(self) -> Brand:
-        """A client's view of the brand as a value that can be compared and hashed."""
+        """Returns a copy as a plain `Brand`, which can be compared and hashed. The view that a client gets
+        from a response is a dict, and cannot be hashed."""
         return Brand(*(getattr(self, name) for name in Brand.__match_args__))
 
     def name_product(self, product: str, company: str) -> str:
-        """The product's name, given the names in variables or files. A product that is named after the
-        company there follows the company's new name."""
+        """Returns the product name to show. `product` and `company` are the names from environment variables
+        or files.
+
+        The product name in the profile takes precedence. Without it, if `product` equals `company`, the
+        company name in the profile is used, so that renaming the company also renames the product.
+        """
         return self.product or (self.company if product == company else "") or product
 
     def offered_languages(self) -> tuple[Language, ...]:
@@ -56,13 +62,14 @@ class Brand:
         return tuple(one for one in LANGUAGES if one in chosen)
 
     def default_language(self, configured: Language) -> Language:
-        """The profile's language, or else the `configured` one of a file or variable if that is offered."""
+        """Returns the default language in the profile. If the profile has none, returns `configured` if
+        customers are offered that language, and otherwise the first offered language."""
         offered = self.offered_languages()
         return self.language or (configured if configured in offered else offered[0])
 
 
 SeverityTexts = dict[str, dict[str, dict[str, str]]]
-"""The vendor's words for the severities: by "name" or "definition", by language, and by severity."""
+"""The vendor's names and definitions of the severities, indexed like `texts["name"]["en"]["down"]`."""
 GET_SEVERITIES = Endpoint("GET", "/profile/severities", SeverityTexts)
 GET_BRAND = Endpoint("GET", "/profile/brand", Brand)
 GET_PROFILE = Endpoint("GET", "/profile", Profile)

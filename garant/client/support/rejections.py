@@ -13,7 +13,8 @@ RejectionState = Literal["open", "resolved"]
 
 
 class Rejection(Answer):
-    """An event that had no effect. Its type and ids are null where it does not name them."""
+    """An event that had no effect, because it was rejected or unreadable. The type and the ids are null if
+    the event does not contain them."""
 
     rejection: int
     kind: RejectionKind = Field(description="rejected: by the SLA service; unreadable: a dead letter")

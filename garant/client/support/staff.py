@@ -1,4 +1,4 @@
-"""Our own staff, their sign-in, and their reply templates."""
+"""Support's endpoints for the vendor's staff, their sign-in and their reply templates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ class StaffMember(Answer):
     name: str
     email: str | None = None
     roles: list[str] | None = None
-    """None where they are unknown; empty for somebody who was removed."""
+    """The person's roles. None means that the roles are unknown, and an empty list means that the person was
+    removed."""
     invited: bool = False
     """Whether the person may sign in by a link."""
 
@@ -33,8 +34,8 @@ class StaffSession(Answer):
 
 
 class TemplateText(Answer):
-    """The template in one language. In `text`, {name} stands for the name of the person who asked, and
-    {ticket} for the ticket's id."""
+    """A reply template in one language. In `text`, {name} is replaced by the name of the person who opened
+    the ticket, and {ticket} by the ticket's id."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -43,7 +44,7 @@ class TemplateText(Answer):
 
 
 class ReplyTemplate(Answer):
-    """A text to begin an answer with."""
+    """A prepared text that staff can use as the starting point for a reply to a ticket."""
 
     template: str
     texts: dict[Language, TemplateText]

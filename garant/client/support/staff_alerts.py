@@ -1,7 +1,8 @@
-"""An alert as the status service stores it, posts it to webhooks and hands it to support
-(`POST /staff-alerts`). It has ids and figures, and no personal data.
+"""The models of alerts to staff. The status service stores each alert, posts it to webhooks, and sends it to
+support (`POST /staff-alerts`) to be emailed.
 
-A list has the first `MAX_LISTED` entries; a count beside it says how many there are.
+An alert has ids and figures, but no personal data. Each list in an alert is cut to `MAX_LISTED` entries, and
+a count beside the list gives the full number.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from garant.client.support.inbox import QuarantinedAccount
 
 MAX_LISTED = 10
 SETTLED_MINUTES = 30
-"""A flapping target counts as up once it has been up for so long."""
+"""The number of minutes for which a flapping target must stay up before an alert reports it as up again."""
 
 
 class FailedCheck(Figures):
@@ -42,7 +43,8 @@ class AlertedTarget(Figures):
 
 
 class Dependents(Figures):
-    """The customers who depend on some targets."""
+    """The number of customers who depend on the targets in an alert, and the smallest error budget that any
+    of them has left."""
 
     customers: int
     least_left_ms: int | None = Field(description="Of their error budgets; null where none has one")
@@ -137,13 +139,15 @@ class TerminationRightsGained(Figures):
 
 
 class IbanChanged(IbanChange):
-    """Goes to all people who get any alerts."""
+    """An alert that the seller's IBAN has changed. It is sent to every person who receives any kind of
+    alert."""
 
     type: Literal["iban.changed"] = "iban.changed"
 
 
 class ConditionChanged(Figures):
-    """Goes to every chat that gets any alerts, and by email to the people with the condition's role."""
+    """An alert that an operational problem has begun or ended. It is posted to every chat that receives any
+    kind of alert, and emailed to the staff whose role is responsible for the problem."""
 
     type: Literal["condition.began", "condition.ended"]
     condition: ConditionKind
@@ -152,7 +156,7 @@ class ConditionChanged(Figures):
 
 
 class TrialAlert(Figures):
-    """Goes to all who get any alerts."""
+    """A test alert. It is sent to every recipient who receives any kind of alert."""
 
     type: Literal["test"] = "test"
 
@@ -171,7 +175,8 @@ AlertSubject = (
 
 
 def _read_subject(json: Any) -> Any:
-    """The subject that `type` names. A kind that only a newer service knows stays plain JSON."""
+    """Converts the JSON of an alert's subject to the class that its `type` names. An unknown type, such as
+    from a newer service, is returned as plain JSON."""
     kinds = (one for one in get_args(AlertSubject) if json["type"] in get_args(get_type_hints(one)["type"]))
     return next((read(one, json) for one in kinds), json)
 
@@ -180,7 +185,8 @@ TaggedSubject = Annotated[AlertSubject, ReadWith(_read_subject), Field(discrimin
 
 
 class StaffAlert(Figures):
-    """The same causes give the same id, under which an email goes out once."""
+    """An alert to staff. Its id `alert` is derived from its causes, so an alert that is raised twice is
+    emailed only once."""
 
     alert: str = Field(pattern=r"^[0-9a-f]{1,64}$")
     at: Time
@@ -188,5 +194,5 @@ class StaffAlert(Figures):
     about: TaggedSubject
 
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
-        """Whether somebody who chose these kinds gets it."""
+        """Whether a recipient who has subscribed to the alert `kinds` receives this alert."""
         return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "iban", "condition", "test")

@@ -1,4 +1,4 @@
-"""Sorts the open tickets into the groups of the console's Today."""
+"""Sorts the open tickets into the groups that the console shows on its Today screen."""
 
 from __future__ import annotations
 
@@ -25,8 +25,13 @@ T = TypeVar("T", bound=GroupedTicket)
 
 
 def group_tickets(waiting: Sequence[T], answered: Sequence[T], person: str | None) -> dict[str, list[T]]:
-    """The work list's tickets that are `late`, `urgent`, of `person` (`mine`), or of `others`, each the most
-    pressing first. An answered one that waits for the customer counts only once its resolution is at risk."""
+    """Sorts open tickets into four groups, each with its most pressing tickets first.
+
+    `late` has the overdue tickets, and `urgent` has the tickets of severity `down` that are unanswered or
+    whose resolution is at risk. `mine` has the remaining tickets that are assigned to `person`, and `others`
+    has all other tickets. An answered ticket that waits for the customer is left out, unless its resolution
+    is at risk or overdue.
+    """
     pressing = ("at-risk", "missed")
     tickets = [*waiting, *(one for one in answered if one.resolution in pressing)]
     tickets.sort(key=lambda one: one.sla_status not in ("overdue", "at-risk") and one.resolution != "at-risk")

@@ -19,7 +19,7 @@ ResolutionStatus = Literal["waiting", "at-risk", "met", "missed"]
 
 
 class Ticket(Answer):
-    """A ticket as it is now."""
+    """The current state of a support ticket."""
 
     ticket: str
     account: str
@@ -63,7 +63,8 @@ class Ticket(Answer):
 
 
 class RecordedEvent(Answer):
-    """An event, when it was recorded and when Kafka acknowledged it (null: not yet)."""
+    """An event in a ticket's history. `published_at` is the time at which Kafka acknowledged the event, or
+    null if Kafka has not done so yet."""
 
     sequence: int
     recorded_at: Time
@@ -76,7 +77,7 @@ class RecordedEvent(Answer):
 
 
 class WorkEntry(Answer):
-    """Minutes of work as they stand after corrections."""
+    """An entry of work that was logged on a ticket. `minutes` includes any later correction."""
 
     entry: str
     minutes: int
@@ -84,7 +85,7 @@ class WorkEntry(Answer):
 
 
 class Note(Answer):
-    """What staff wrote down; no customer sees it."""
+    """An internal note that staff wrote on a ticket. Customers never see it."""
 
     note: str
     at: Time
@@ -94,14 +95,15 @@ class Note(Answer):
 
 
 class Viewer(Answer):
-    """Somebody who looks at a ticket: a staff id."""
+    """A member of staff who is viewing a ticket right now. `person` is the staff id."""
 
     person: str
     is_typing: bool
 
 
 class TicketDetails(Ticket):
-    """A ticket with everything about it: `messages` came in, `emails` are ours."""
+    """A ticket with its work, events, notes and emails. `messages` are the incoming emails, and `emails` are
+    the outgoing emails."""
 
     recipient: Recipient | None = Field(description="null: nobody is known, so no answer can be emailed")
     others: list[str] = Field(description="Who else is in the thread on the customer's side")
@@ -116,7 +118,7 @@ class TicketDetails(Ticket):
 
 
 class LoggedWork(Ticket):
-    """A ticket, and the entry that was logged."""
+    """The response to logging or correcting work: the updated ticket, and the id of the work entry."""
 
     entry: str
     has_quota: bool = Field(
@@ -125,13 +127,13 @@ class LoggedWork(Ticket):
 
 
 class Limits(Answer):
-    """What requests may hold."""
+    """The size limits that the support service applies to requests."""
 
     max_attachment_bytes: int = Field(description="How large the files of an answer or a note may be in all")
 
 
 class TicketCounts(Answer):
-    """How many tickets there are of each kind that somebody looks for."""
+    """The number of tickets that match each common filter, such as open, unassigned or overdue."""
 
     open: int
     unassigned: int = Field(description="Open, and nobody takes care of them")

@@ -21,7 +21,8 @@ class UnclassifiedWork(Answer):
 
 
 class OpenTickets(Answer):
-    """The tickets that are due next; the counts are of all, the lists hold the first 200 of each."""
+    """The open tickets, split into unanswered (`waiting`) and `answered`. Each list holds at most the first
+    200 tickets, but the counts include all tickets."""
 
     now: Time
     waiting: list[Ticket] = Field(description="Without a first response")
@@ -31,7 +32,8 @@ class OpenTickets(Answer):
 
 
 class Worklist(OpenTickets):
-    """The same with everything else that staff have to look at."""
+    """Everything that needs the attention of support staff: open tickets, support quotas, unclassified work,
+    quarantined emails and undelivered emails."""
 
     quotas: list[RemainingQuota] = Field(description="The fullest first")
     unclassified: list[UnclassifiedWork]

@@ -1,4 +1,4 @@
-"""Support's answer to a webhook from Zammad."""
+"""The support service's response to a webhook call from Zammad."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from garant.client.endpoint import Endpoint
 
 
 class DeliveryResult(Answer):
-    """What a delivery changed."""
+    """The result of processing one webhook call from Zammad: the affected ticket, and the events that were
+    recorded."""
 
     ticket: str | None
     events: list[str] = Field(description="The names of the events that were recorded, in order")
