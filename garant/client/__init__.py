@@ -1,6 +1,8 @@
-"""Calls Garant's services over HTTP. Their endpoints and answers are in `billing`, `status` and `support`.
+"""Calls Garant's services over HTTP. The subpackages `billing`, `status` and `support` declare each service's
+endpoints and response models.
 
-The command line stands on this package, so it imports little: a command should start in a fifth of a second.
+The command line uses this package and should start in a fifth of a second, so the package imports few
+modules.
 """
 
 from __future__ import annotations
@@ -25,14 +27,17 @@ T = TypeVar("T")
 
 _TIMEOUT_S = 60
 _PAGE = 1_000
-"""Rows that are asked for at once."""
+"""The number of rows that the client requests for each page of a list."""
 
 _NEXT_PAGE = re.compile(r'<([^>]*)>;\s*rel="?next"?')
 
 
 class RequestRefused(OperatorError):
-    """The service `service` refused a request; the message says why and what to do. `status` is that of its
-    response, and `fields` has a message for each field of the request that was wrong."""
+    """A service rejected a request. The message gives the reason and says what to do.
+
+    `service` is the name of the service, and `status` is the HTTP status code. `fields` maps each invalid
+    field of the request to an error message.
+    """
 
     def __init__(
         self, message: str, service: str = "", status: int = 0, fields: Mapping[str, str] | None = None
@@ -42,11 +47,11 @@ class RequestRefused(OperatorError):
 
 
 class ServiceAway(RequestRefused):
-    """A service does not answer, or cannot at present."""
+    """A service cannot be reached, or is temporarily unavailable (HTTP status 502, 503 or 504)."""
 
 
 class Response(NamedTuple):
-    """What a server answered."""
+    """An HTTP response: its status code, headers and body."""
 
     status: int
     headers: HTTPMessage
@@ -57,7 +62,8 @@ class Response(NamedTuple):
         return self.body.decode(errors="replace")
 
     def json(self) -> Any:
-        """The body's JSON; None where there is no body. Raises ValueError."""
+        """Parses the body as JSON, or returns None if the body is empty. Raises ValueError for invalid
+        JSON."""
         return json.loads(self.body) if self.body else None
 
 
@@ -68,8 +74,11 @@ def send_request(
     headers: Mapping[str, str] | None = None,
     timeout_s: float = _TIMEOUT_S,
 ) -> Response:
-    """Sends a request, `body` as JSON, and returns the response, whatever its status. Proxies and redirects
-    are not followed. Raises OSError where no server answers, or none can be reached under this URL."""
+    """Sends an HTTP request with `body` as JSON, and returns the response, whatever its status.
+
+    It uses no proxy and follows no redirects. Raises OSError if the URL is invalid or the server does not
+    respond.
+    """
     from http.client import HTTPConnection, HTTPException, HTTPSConnection
 
     try:
@@ -92,9 +101,14 @@ def send_request(
 
 
 class ServiceClient(NamedTuple):
-    """A running service. It answers at GARANT_{name}_URL; without one on this machine, at the port that
-    `port_setting` names or the usual one. `author` is the staff id of whoever sends the requests;
-    without it, changes are made in the name of whoever runs the command."""
+    """A client for the HTTP API of one Garant service.
+
+    The client reads the service's address from the environment variable GARANT_{name}_URL. If that variable
+    is not set, it calls 127.0.0.1 on the port in the variable named by `port_setting`, or else on `port`.
+
+    `author` is the staff id under which the service records changes. If it is empty, `current_author()` is
+    used.
+    """
 
     name: str
     port_setting: str
@@ -103,7 +117,8 @@ class ServiceClient(NamedTuple):
     author: str = ""
     timeout_s: float = _TIMEOUT_S
     token: Token | None = None
-    """The token to send, if not the service's own."""
+    """Where to read the API token from. None means the variable GARANT_{name}_TOKEN, or else the service's
+    token file."""
 
     @property
     def url(self) -> str:
@@ -120,31 +135,34 @@ class ServiceClient(NamedTuple):
         timeout_s: float | None = None,
         **query: Any,
     ) -> T:
-        """The answer of an endpoint, with `ids` in its path. Parameters and fields of `body` that are None
-        are left out. Under the same idempotency `key` the service does the same thing only once. Every
-        method raises RequestRefused, and TokenMissing."""
+        """Calls `endpoint`, with `ids` in the placeholders of its path, and returns the typed response.
+
+        Query parameters and fields of `body` that are None are not sent. If a request is repeated with the
+        same idempotency `key`, the service performs it only once. Like every request of this client, the call
+        can raise RequestRefused or TokenMissing.
+        """
         path = endpoint.path_to(*ids)
         response = self.request(endpoint.method, path, body, query=query, key=key, timeout_s=timeout_s)
         return endpoint.read(response.json())
 
     def read_all(self, endpoint: Endpoint[list[T]], /, *ids: str | int, **query: Any) -> list[T]:
-        """All rows of an endpoint that answers in pages."""
+        """Fetches every page of a paginated endpoint, and returns all rows in one list."""
         return endpoint.read(self.get_all(endpoint.path_to(*ids), **query))
 
     def read_pages(self, endpoint: Endpoint[T], /, *ids: str | int, **query: Any) -> Iterator[T]:
-        """The answers of an endpoint, page by page."""
+        """Fetches a paginated endpoint, and yields the typed response for each page."""
         return map(endpoint.read, self.get_pages(endpoint.path_to(*ids), **query))
 
     def get(self, path: str, **query: Any) -> Any:
-        """The untyped JSON at `path`."""
+        """Sends a GET request to `path`, and returns the response as untyped JSON."""
         return self.request("GET", path, query=query).json()
 
     def get_all(self, path: str, **query: Any) -> list[dict[str, Any]]:
-        """All rows of a list that comes in pages."""
+        """Fetches every page of the paginated list at `path`, and returns all rows as untyped JSON."""
         return [row for page in self.get_pages(path, **query) for row in page]
 
     def get_pages(self, path: str, **query: Any) -> Iterator[Any]:
-        """The JSON at `path`, page by page."""
+        """Fetches the paginated list at `path`, and yields the untyped JSON of each page."""
         response = self.request("GET", path, query={"limit": _PAGE, **query})
         yield response.json()
         while following := _NEXT_PAGE.search(response.headers.get("Link", "")):
@@ -153,7 +171,8 @@ class ServiceClient(NamedTuple):
             yield response.json()
 
     def post(self, path: str, body: dict[str, Any] | None = None, key: str | None = None) -> Any:
-        """Sends `body`; under the same idempotency key (`key`) the service does the same thing only once."""
+        """Posts `body` to `path`, and returns the response as untyped JSON. If a request is repeated with the
+        same idempotency `key`, the service performs it only once."""
         return self.request("POST", path, body, key=key).json()
 
     def put(self, path: str, body: dict[str, Any]) -> Any:
@@ -172,7 +191,8 @@ class ServiceClient(NamedTuple):
         key: str | None = None,
         timeout_s: float | None = None,
     ) -> Response:
-        """Sends a request with the service's token. Raises RequestRefused for any answer but a good one."""
+        """Sends a request with the service's token. Raises RequestRefused if the service cannot be reached,
+        or responds with a status of 300 or above."""
         headers = {"Authorization": f"Bearer {self._token()}"} if self.needs_token else {}
         if author := self.author or (method != "GET" and current_author()):
             headers["Garant-Author"] = escape_author(author)
@@ -201,22 +221,23 @@ SLA = ServiceClient("sla", "GARANT_SLA_PORT", 28082, needs_token=False)
 BILLING = ServiceClient("billing", "GARANT_BILLING_PORT", 28083)
 SUPPORT = ServiceClient("support", "GARANT_SUPPORT_PORT", 28084)
 STATUS = ServiceClient("status", "GARANT_STATUS_API_PORT", 28088)
-"""Each with its default port."""
+"""The client for the status service. Like the three clients above, it names the service's default port."""
 
 
 def quote_path(text: str) -> str:
-    """An id as one part of a path."""
+    """Percent-encodes `text`, including any slashes, for use as one segment of a URL path."""
     return quote(text, safe="")
 
 
 def add_query(path: str, query: dict[str, Any]) -> str:
-    """`path` with the parameters that are not None."""
+    """Returns `path` with `query` appended as a query string. Parameters that are None are left out."""
     parameters = urlencode(_without_none(query), doseq=True)
     return f"{path}?{parameters}" if parameters else path
 
 
 def read_refusal(service: str, status: int, body: Any) -> RequestRefused:
-    """The error for a response of `service` with this status and JSON."""
+    """Builds the exception for an error response of `service`, from its HTTP status and its decoded JSON
+    body."""
     return _read_refusal(service, status, json.dumps(body).encode())
 
 
@@ -226,7 +247,7 @@ def _read_refusal(service: str, status: int, body: bytes) -> RequestRefused:
 
 
 def _encode_date(value: object) -> str:
-    """Answers have dates, so a body may have them, too."""
+    """Encodes a date for `json.dumps`, so that a caller can send back a date that it got in a response."""
     if type(value) is not date:
         raise TypeError(f"a {type(value).__name__} cannot be sent as JSON; give it as text")
     return value.isoformat()
@@ -237,7 +258,7 @@ def _without_none(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def _error_message(status: int, body: bytes) -> str:
-    """Why a service refused a request, in its own words."""
+    """Returns the error message in the body of a service's error response."""
     try:
         detail = json.loads(body)["detail"]
     except (ValueError, KeyError, TypeError):
@@ -248,7 +269,7 @@ def _error_message(status: int, body: bytes) -> str:
 
 
 def _wrong_fields(body: bytes) -> dict[str, str]:
-    """What is wrong with each field that a service names, by the field's name."""
+    """Returns the message for each invalid field that an error response lists, keyed by the field's name."""
     try:
         return {str(one["loc"][-1]): str(one["msg"]) for one in json.loads(body)["detail"]}
     except (ValueError, KeyError, TypeError, IndexError):

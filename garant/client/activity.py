@@ -1,4 +1,5 @@
-"""The activity log, of which billing, support and status each keep a part."""
+"""The activity log, which records who changed what. Billing, support and the status service each store the
+entries for their own changes."""
 
 from __future__ import annotations
 

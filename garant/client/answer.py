@@ -1,10 +1,12 @@
-"""The base of the models that services answer with: pydantic models that do not import pydantic until used.
+"""`Answer`, the base class of the services' response models. It acts as a pydantic model, but imports
+pydantic only when it is needed.
 
-Importing pydantic would double the time in which a command starts, and only a service needs it. So an
-`Answer` is a plain class with annotations. The first attempt to construct or validate one builds a subclass
-that is a real `BaseModel`. Clients never do that: they get the views of `garant.client.reading`.
+Importing pydantic would double the startup time of a command, and only services need it. An `Answer` is
+therefore a plain class with annotations. When code first constructs or validates an `Answer`, this module
+builds a subclass that is a real `BaseModel`. Clients never trigger that, because they read responses with
+`garant.client.reading`.
 
-Declare fields as usual, with this module's stand-ins for pydantic's `Field`, validators and serializers.
+Declare fields as in pydantic, but import `Field`, validators and serializers from this module.
 """
 
 from __future__ import annotations
@@ -30,8 +32,10 @@ __all__ = [
 
 
 class Deferred:
-    """A call of `pydantic.<name>` that is made once pydantic looks at it: as a field's default, inside
-    `Annotated`, or as a decorator."""
+    """A placeholder for a call of `pydantic.<name>`, which is made only when pydantic builds the model.
+
+    The placeholder works as a field's default, inside `Annotated`, and as a decorator.
+    """
 
     __is_annotated_types_grouped_metadata__ = True  # so pydantic iterates over it inside `Annotated`
 
@@ -59,7 +63,8 @@ _building = RLock()
 
 
 def pydantic_model(answer: type) -> Any:
-    """The subclass of an `Answer` that is a `BaseModel`. Calling it is quicker than calling the answer."""
+    """Returns the real pydantic model for the `Answer` class `answer`, and builds that model on first use.
+    Constructing the model directly is faster than constructing `answer`."""
     if (model := _models.get(answer)) is not None:
         return model
     base = import_module("pydantic").BaseModel
@@ -70,7 +75,11 @@ def pydantic_model(answer: type) -> Any:
 
 
 def _build_model(answer: type, base: Any) -> Any:
-    """Models inherit from one another as their answers do, and an answer's methods override pydantic's."""
+    """Builds the pydantic model for the `Answer` class `answer`.
+
+    The model inherits from the models of the parent classes of `answer`. Methods of `answer` override
+    pydantic's methods.
+    """
     own = vars(answer)
     namespace = {
         "__module__": answer.__module__,
@@ -87,7 +96,8 @@ def _build_model(answer: type, base: Any) -> Any:
 
 
 class _OfModel:
-    """A class attribute that an `Answer` takes from its pydantic model."""
+    """A descriptor that forwards a class attribute of an `Answer`, such as `model_fields`, to its pydantic
+    model."""
 
     def __set_name__(self, _owner: type, name: str) -> None:
         self._name = name

@@ -1,6 +1,8 @@
-"""Who did something: the member of staff for whom a program, such as the console, calls a service.
+"""Tracks the author of a change: the member of staff on whose behalf a program, such as the console, calls a
+service.
 
-The header `Garant-Author` names that person by staff id. The service stores it with what the request changes.
+The HTTP header `Garant-Author` carries that person's staff id. The service stores the id with every change
+that the request makes.
 """
 
 from __future__ import annotations
@@ -12,22 +14,27 @@ from urllib.parse import quote
 
 AUTHOR_LENGTH = 200
 CONTACT_PREFIX = "contact/"
-"""What the author begins with where a customer's contact did something in the portal; their id follows."""
+"""The prefix of the author when a customer's contact, and not staff, made a change in the portal. The
+contact's id follows the prefix."""
 
 _author: ContextVar[str | None] = ContextVar("author", default=None)
 
 
 def current_author() -> str | None:
-    """The staff id of whoever sent the request that is being handled, or runs the command; None for a
-    program that names nobody, and for a service's own work."""
+    """Returns the staff id of the person who sent the current request or runs the current command.
+
+    Returns None if the calling program named no author, and during a service's background work.
+    """
     return _author.get()
 
 
 def set_author(author: str | None) -> None:
-    """Notes who sent this request. It holds in the threads that handle the request, and nowhere else."""
+    """Sets the author of the current request. The value is in a context variable, so other requests do not
+    see it."""
     _author.set(author and author[:AUTHOR_LENGTH])
 
 
 def escape_author(author: str) -> str:
-    """A staff id as it is stored: what an HTTP header cannot hold is percent-encoded."""
+    """Percent-encodes the characters of a staff id that an HTTP header cannot hold. Services store the id in
+    this form."""
     return re.sub(r"[^ -~\xa0-\xff]", lambda one: quote(os.fsencode(one[0])), author)

@@ -1,4 +1,5 @@
-"""Several GET requests as one, which billing, support and the status service offer."""
+"""The endpoint `GET /batch`, which performs several GET requests in one call. Billing, support and the status
+service all offer it."""
 
 from __future__ import annotations
 

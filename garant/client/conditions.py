@@ -1,4 +1,5 @@
-"""The conditions that need a person, as each service reports them at `GET /conditions`."""
+"""The response of each service's `GET /conditions`, which lists the operational problems that staff must
+fix."""
 
 from __future__ import annotations
 
@@ -9,7 +10,8 @@ from garant.client.answer import Answer, Field
 
 
 class ConditionKind(Answer):
-    """Something that can go wrong, as the service that knows it declares it."""
+    """A kind of operational problem that a service can report, with its urgency and advice on how to fix
+    it."""
 
     name: str
     urgency: Literal["urgent", "soon"] = Field(description="soon: it can wait until the next working day")
@@ -25,7 +27,7 @@ class ConditionKind(Answer):
 
 
 class ConditionCase(Answer):
-    """One thing that a condition holds for, such as one target."""
+    """One occurrence of an operational problem, such as the occurrence for one target."""
 
     subject: str = Field(default="", description="Empty if the condition can have only one case")
     value: float = Field(default=0, description="A count, a share, seconds, or a Unix time in seconds")
@@ -36,6 +38,6 @@ class ConditionCase(Answer):
 
 
 class ActiveCondition(ConditionKind):
-    """A condition that holds."""
+    """An operational problem that exists right now, with its occurrences in `cases`."""
 
     cases: list[ConditionCase] = Field(min_length=1)

@@ -1,4 +1,4 @@
-"""A route of a service, as its clients know it."""
+"""Describes an HTTP route of a service for clients: its method, its path and the type of its response."""
 
 from __future__ import annotations
 
@@ -12,14 +12,18 @@ T_co = TypeVar("T_co", covariant=True)
 
 
 class Endpoint(Generic[T_co]):
-    """A route and the type of its answer, for `ServiceClient.call`. An answer that may be null is declared
-    as `Endpoint[Draft | None]("GET", path, Draft)`, and a route without one has `NoneType`."""
+    """An HTTP route and the type of its response, for use with `ServiceClient.call`.
+
+    If the response may be null, declare the route like `Endpoint[Draft | None]("GET", path, Draft)`. If the
+    response has no body, pass `NoneType` as the type.
+    """
 
     def __init__(self, method: str, path: str, answer: type[T_co]) -> None:
         self.method, self.path, self.answer = method, path, answer
 
     def path_to(self, *ids: str | int) -> str:
-        """The path with an id in each of its placeholders. Raises TypeError for too many or too few."""
+        """Returns the path with its placeholders replaced by `ids`. Raises TypeError if the number of ids is
+        wrong."""
         if len(ids) != self.path.count("{"):
             raise TypeError(f"{self.path} takes one positional argument for each placeholder, not {len(ids)}")
         return re.sub(r"{\w+}", "%s", self.path) % tuple(quote(str(one), safe="") for one in ids)

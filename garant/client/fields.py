@@ -1,4 +1,4 @@
-"""The kinds of fields that several contracts have."""
+"""The field types that the APIs of several services share."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from garant.time import format_instant, parse_instant
 
 ID = r"^[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}$"
 Id = Annotated[str, StringConstraints(pattern=ID)]
-"""An account, subscription, ticket, work entry or contact: letters, digits and `._:@-`. Events hold these ids
-forever, so an id must not say who somebody is."""
+"""The id of an account, subscription, ticket, work entry or contact, made of letters, digits and `._:@-`.
+Events store these ids forever, so an id must not contain personal data such as a name."""
 
 Time = Annotated[
     int,
@@ -21,7 +21,7 @@ Time = Annotated[
     PlainSerializer(format_instant, return_type=str, when_used="json"),
     Field(json_schema_extra={"type": "string", "format": "date-time"}),
 ]
-"""An instant: ms here, text in JSON."""
+"""An instant. In Python it is milliseconds since the epoch, and in JSON it is RFC 3339 text."""
 
 Money = Annotated[
     int,
@@ -30,12 +30,14 @@ Money = Annotated[
     PlainSerializer(format_amount, return_type=str, when_used="json"),
     Field(json_schema_extra={"type": "string", "examples": ["33.27"]}),
 ]
-"""An amount: hundredths here, text with two decimals in JSON."""
+"""An amount of money. In Python it is an integer of hundredths, and in JSON it is text such as "33.27"."""
 
 TimeText = Annotated[str, BeforeValidator(lambda at: format_instant(at) if isinstance(at, int) else at)]
-"""An instant as text, here and in JSON. A service may give it in ms."""
+"""An instant that is RFC 3339 text both in Python and in JSON. A service may also construct the field from
+milliseconds since the epoch."""
 
 MoneyText = Annotated[
     str, BeforeValidator(lambda amount: amount if isinstance(amount, str | None) else format_amount(amount))
 ]
-"""An amount as text with two decimals, here and in JSON. A service may give it in hundredths."""
+"""An amount of money that is text such as "33.27" both in Python and in JSON. A service may also construct
+the field from an integer of hundredths."""

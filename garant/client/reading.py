@@ -1,8 +1,8 @@
-"""Reads a service's JSON as the `Answer`, or dataclass, that its contract declares.
+"""Turns a service's JSON response into the `Answer` class or dataclass that the endpoint declares.
 
-The result is a view: an instance of the answer's class that converts each field when it is read. Nothing is
-validated, so a newer service may add fields and values. The view is also the dict that was sent, unknown
-fields included, which is what `--json` prints.
+The result is a view: an instance of that class which converts each field when the field is accessed. Nothing
+is validated, so a newer service may add fields and values. The view is also a dict with the original JSON,
+including unknown fields. The option `--json` of a command prints that dict.
 """
 
 from __future__ import annotations
@@ -38,26 +38,32 @@ _JSON_TYPES = (Any, NoneType, Literal, bool, int, float, str)
 
 
 class ReadWith(NamedTuple):
-    """Inside `Annotated`: converts a field whose type in Python is not its type in JSON."""
+    """A marker for `Annotated` that names the function which converts a field from its JSON type to its
+    Python type."""
 
     convert: Reader
 
 
 class IfMissing:
-    """Inside `Annotated`: what a client reads where an older service does not send a required field."""
+    """A marker for `Annotated` that gives the value which a client uses if an older service omits a required
+    field."""
 
     def __init__(self, value: object) -> None:
         self.value = value
 
 
 def read(kind: type[T], json: Any) -> T:
-    """`json` as an `Answer`, or as a list or dict of them. null is None."""
+    """Converts decoded JSON to `kind`, which is an `Answer` class, or a list or dict of answers. JSON null
+    becomes None."""
     return cast(T, _convert(find_reader(cast(Any, kind)), json))
 
 
 def takes_json(function: Callable[P, T]) -> Callable[P, T]:
-    """Lets a function whose parameters are answers take their plain JSON too, as it did in a release.
-    Where a parameter may be one of several answers, JSON is read as the first."""
+    """Decorates a function with `Answer` parameters so that it also accepts plain JSON for those parameters,
+    as it did in earlier releases.
+
+    If a parameter's type is a union of several `Answer` classes, the JSON is read as the first class.
+    """
 
     @cache
     def parameters() -> tuple[list[str], dict[str, Reader | None]]:
@@ -91,7 +97,8 @@ def _convert(reader: Reader | None, value: Any) -> Any:
 
 @cache
 def find_reader(kind: Any) -> Reader | None:
-    """What converts JSON to `kind`; None where it is that already. Raises TypeError where nothing can."""
+    """Returns the function that converts decoded JSON to `kind`, or None if no conversion is needed. Raises
+    TypeError if `kind` is not supported."""
     origin, parts = get_origin(kind) or kind, get_args(kind)
     if origin in _JSON_TYPES:
         return None
@@ -127,7 +134,8 @@ def _collection_reader(origin: Any, parts: tuple[Any, ...]) -> Reader | None:
 
 
 class _View(dict[str, Any]):
-    """The JSON of an answer. pydantic's methods work on a validated copy of it."""
+    """A dict with the JSON of a response, and the base class of all views. pydantic's methods, such as
+    `model_dump`, run on a validated copy of the JSON."""
 
     __new__ = staticmethod(dict.__new__)
     _answer: type[Answer]

@@ -1,4 +1,5 @@
-"""The SLA service's one JSON route: the states of the targets of an instance."""
+"""The SLA service's only JSON endpoint, which lists the states of the targets that the called instance
+handles."""
 
 from __future__ import annotations
 

@@ -1,4 +1,5 @@
-"""The token that a client sends to a service: from its setting, or from the file that the service created."""
+"""Finds the API token that a client sends to a service, in an environment variable or in the file that the
+service created."""
 
 from __future__ import annotations
 
@@ -15,25 +16,28 @@ class TokenMissing(OperatorError):
 
 
 class Token(NamedTuple):
-    """The token of `service`, and the environment variable that holds it."""
+    """Says where to find the API token of `service`. `setting` is the name of the environment variable that
+    holds the token."""
 
     service: str
     setting: str
 
     def file(self, home: Path) -> Path:
-        """The file with the token, for when the variable is not set."""
+        """Returns the path of the token file, which is read if the environment variable is not set."""
         return home / f"{self.service}.token"
 
 
 def environment_token(token: Token) -> str:
-    """The token in its environment variable, or else in the file in GARANT_HOME. Raises TokenMissing."""
+    """Reads the token from its environment variable, or else from its file in GARANT_HOME. Raises
+    TokenMissing."""
     if value := os.environ.get(token.setting):
         return check_token(value, token.setting)
     return read_token(token, home_folder())
 
 
 def read_token(token: Token, home: Path) -> str:
-    """The token in the file that a service on this machine has created. Raises TokenMissing."""
+    """Reads the token from the file that a service on this machine has created in `home`. Raises
+    TokenMissing."""
     path = token.file(home)
     try:
         return check_token(path.read_text(), str(path))
@@ -45,9 +49,12 @@ def read_token(token: Token, home: Path) -> str:
 
 
 def check_token(text: str, source: str) -> str:
-    """Returns the token in `text` without the line end that files and Secrets often have. Raises
-    TokenMissing, which names the `source`, where it is empty or has characters that an HTTP header
-    cannot."""
+    """Returns the token in `text` without surrounding white space, such as the line break at the end of a
+    file.
+
+    Raises TokenMissing if the token is empty or has characters that an HTTP header cannot hold. The error
+    message names `source` as the place to fix.
+    """
     value = text.strip()
     if not value or not all("!" <= one <= "~" for one in value):
         wrong = "contains characters that an HTTP header cannot hold" if value else "is empty"
