@@ -1,4 +1,5 @@
-"""The terms of service as a document; docs/explanation/promises.md explains what they promise."""
+"""The data model of the terms of service (the SLA). docs/explanation/promises.md explains how Garant
+calculates with them."""
 
 from __future__ import annotations
 
@@ -24,7 +25,11 @@ class Bounds(NamedTuple):
 
 
 class Since(NamedTuple):
-    """Marks a field that the terms have from this `form` on, or that had a narrower type `before` it."""
+    """Marks a field of the terms that was added or widened in the schema version `form`.
+
+    `before` is the narrower type that the field had in earlier versions, or None if the field did not exist.
+    `was_required` is true if the field had no default in those versions.
+    """
 
     form: int
     before: Any = None
@@ -42,14 +47,15 @@ _PLAIN = re.compile(r"[0-9]{1,10}(\.[0-9]{1,9})?\Z")
 
 
 def check_range(name: str, value: Decimal, least: int, most: int) -> None:
-    """Raises ValueError for a number that is out of bounds, or not written plainly."""
+    """Raises ValueError if `value` is outside `least` to `most`, or is not a plain decimal such as 99.5."""
     # The form is checked first: an exact fraction with "1E-400000000" would need all memory.
     if not _PLAIN.match(str(value)) or not least <= value <= most:
         raise ValueError(f"{name} must be between {least} and {most}, written like 99.5")
 
 
 def unpack_type(annotation: Any) -> Iterator[Any]:
-    """An annotation and all that is nested in it: types, the values of a Literal, and constraints."""
+    """Yields `annotation` and everything that is nested in it: types, the values of a Literal, and
+    constraints."""
     yield annotation
     for argument in get_args(annotation):
         yield from unpack_type(argument)
@@ -66,7 +72,8 @@ def _decimal_bounds(struct: type[Struct]) -> dict[str, Bounds]:
 
 
 class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """A part of the terms. An unknown field is refused: without it, they would promise something else."""
+    """The base class of all parts of the terms. An unknown field is rejected, because ignoring it would
+    silently change what the vendor promises."""
 
     def __post_init__(self) -> None:
         for name, bounds in _decimal_bounds(type(self)).items():
@@ -81,7 +88,8 @@ class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
 
 
 class _WithShare(_Section, frozen=True):
-    """A part of the terms that names a share of the fee."""
+    """A part of the terms that sets the size of a credit or cap, with exactly one of `percent_of_fee` and
+    `hours_of_fee`."""
 
     def __post_init__(self) -> None:
         if [getattr(self, name) for name in ("percent_of_fee", "hours_of_fee")].count(None) != 1:
@@ -90,18 +98,21 @@ class _WithShare(_Section, frozen=True):
 
 
 class StartedDay(_Section, frozen=True, tag_field="rule", tag="started-day"):
-    """Each started 24 hours earn one daily rate."""
+    """A credit rule: the customer gets one day's fee for each started 24 hours of downtime."""
 
 
 class Exact(_Section, frozen=True, tag_field="rule", tag="exact"):
-    """Each millisecond of down time earns its local date's rate divided by that date's milliseconds, so many
-    `times`."""
+    """A credit rule: the customer gets the fee for the exact length of the downtime, multiplied by `times`.
+
+    Each millisecond is priced at the daily rate of its local date, divided by the length of that date.
+    """
 
     times: Annotated[Decimal, Bounds(0, 1_000)] = Decimal(1)
 
 
 class PerDay(_WithShare, frozen=True, tag_field="rule", tag="per-day"):
-    """Each date that an outage of more than `longer_than_minutes` touches earns a share of the fee."""
+    """A credit rule: the customer gets a share of the fee for each local date that is touched by an outage of
+    more than `longer_than_minutes`."""
 
     longer_than_minutes: Minutes
     hours_of_fee: Annotated[HoursOfFee | None, Since(3, HoursOfFee, was_required=True)] = None
@@ -110,8 +121,10 @@ class PerDay(_WithShare, frozen=True, tag_field="rule", tag="per-day"):
 
 
 class Tier(_Section, frozen=True):
-    """Below an uptime of `below_percent`, either `percent_of_fee` of the period's fee is credited, or the fee
-    for `hours_of_fee`."""
+    """One tier of a credit table, which applies when uptime is below `below_percent`.
+
+    The credit is either `percent_of_fee` percent of the period's fee, or the fee for `hours_of_fee` hours.
+    """
 
     below_percent: Percent
     percent_of_fee: PercentOfFee | None = None
@@ -126,27 +139,32 @@ class Tier(_Section, frozen=True):
 
 
 class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
-    """A part of the period's fee, by its uptime. The lowest tier that was reached counts. Without tiers, the
-    promise has no credit."""
+    """A credit rule: the uptime of the period selects a tier, and that tier sets the credit.
+
+    If the uptime is below several tiers, only the tier with the lowest threshold is paid. With an empty list
+    of tiers, uptime is promised but no credit is paid.
+    """
 
     tiers: Annotated[tuple[Tier, ...], Meta(max_length=100)]
 
 
 class Blocks(_WithShare, frozen=True, tag_field="rule", tag="blocks"):
-    """Each full block of `minutes` in the period's downtime earns a share of the fee."""
+    """A credit rule: the customer gets a share of the fee for each full block of `minutes` in the period's
+    total downtime."""
 
     minutes: Annotated[int, Meta(ge=1, le=100_000)]
     percent_of_fee: PercentOfFee | None = None
     hours_of_fee: HoursOfFee | None = None
     beyond_allowance: bool = False
-    """Whether only the downtime above what the target allows counts."""
+    """If true, only the downtime in excess of what the uptime target allows is divided into blocks."""
 
 
 UptimeRule = StartedDay | Exact | Tiers | PerDay | Blocks
 
 
 class MaintenanceLimit(_Section, frozen=True):
-    """So many hours of downtime in a calendar week, month, quarter or year can be excluded."""
+    """At most `hours` of downtime can be excluded as maintenance in each calendar week, month, quarter or
+    year."""
 
     hours: Hours
     per: Annotated[Literal["week", "month", "quarter", "year"], Since(3, Literal["month", "quarter", "year"])]
@@ -158,7 +176,8 @@ class Maintenance(_Section, frozen=True):
     counts_as_up: bool = False
     limit: MaintenanceLimit | None = None
     windows: Annotated[Week | None, Since(3)] = None
-    """Weekly hours, in the time zone of the terms, that are excluded without an announcement."""
+    """Weekly maintenance windows, in the time zone of the terms. They are excluded from downtime without an
+    announcement."""
 
     def __post_init__(self) -> None:
         if self.windows is not None and not self.excluded:
@@ -167,8 +186,11 @@ class Maintenance(_Section, frozen=True):
 
 
 class Termination(_Section, frozen=True):
-    """The customer may terminate when `missed` of the last `of` periods were below `below_percent`; None:
-    below their target."""
+    """The customer may terminate the subscription when uptime was too low in `missed` of the last `of`
+    periods.
+
+    Too low means below `below_percent`, or below the period's uptime target if `below_percent` is None.
+    """
 
     missed: Annotated[int, Meta(ge=1, le=24)]
     of: Annotated[int, Meta(ge=1, le=24)]
@@ -192,24 +214,26 @@ class UptimeTerms(_Section, frozen=True):
     termination: Annotated[tuple[Termination, ...], Meta(max_length=10), Since(3)] = ()
     measure: Annotated[Literal["time", "requests"], Since(3)] = "time"
     whole_period: Annotated[bool, Since(3)] = False
-    """Whether a period's days out of service count as up."""
+    """If true, the days of a period before the subscription starts or after it ends count as uptime."""
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
     """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
 
     @property
     def shares(self) -> tuple[Share, ...]:
-        """The shares of the fee that `credit` names: its tiers, or the rule itself if it has a share."""
+        """The objects in the credit rule that set a share of the fee: the tiers of a `Tiers` rule, or a
+        `PerDay` or `Blocks` rule itself. Empty for other rules."""
         rule = self.credit
         return rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay | Blocks) else ()
 
     @property
     def has_percentage(self) -> bool:
-        """Whether any share of `credit` is a percentage of the fee."""
+        """Whether the credit rule pays a percentage of the fee anywhere, rather than only hours or days of
+        the fee."""
         return any(one.percent_of_fee is not None for one in self.shares)
 
     @property
     def fee_period(self) -> PeriodLength:
-        """The length of time whose fee the percentages of `credit` are a share of."""
+        """The period whose fee the credit rule's percentages refer to: a month, a quarter or a year."""
         return "month" if self.share_of == "month" else self.period
 
     def __post_init__(self) -> None:
@@ -228,7 +252,8 @@ class OutageTerms(_Section, frozen=True):
     longer_than_hours: Hours
     credit: StartedDay | Exact
     longer_than_minutes: Annotated[Minutes, Since(3)] = 0
-    """Is added to the hours."""
+    """Minutes that are added to `longer_than_hours`, to give the length above which an outage earns its own
+    credit."""
 
     @property
     def longer_than_ms(self) -> int:
@@ -244,7 +269,7 @@ Intervals = Annotated[tuple[Interval, ...], Meta(max_length=24)]
 
 
 def minute_of_day(time: str) -> int:
-    """How many minutes after midnight "08:00" is."""
+    """Converts a local time such as "08:00" to the number of minutes after midnight."""
     return int(time[:2]) * 60 + int(time[3:])
 
 
@@ -255,7 +280,8 @@ def _check_order(intervals: tuple[Interval, ...]) -> None:
 
 
 class HolidayHours(_Section, frozen=True):
-    """Other opening hours for one date: a half-day, or hours on a Sunday."""
+    """Support hours for one date that replace the hours of its weekday, such as for a half-day or an open
+    Sunday."""
 
     date: date
     hours: Intervals
@@ -283,7 +309,8 @@ NEXT_BUSINESS_DAY = "nbd"
 AnyAllowance = Annotated[
     Annotated[str, Meta(pattern=r"^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)")] | None, Since(3, Allowance)
 ]
-"""A length of time, the closing time of the next business day, or None for no deadline."""
+"""The time allowed for a response or resolution: a duration such as "30m", "4h" or "2bd" (business days),
+"nbd" for the close of the next business day, or None for no deadline."""
 
 
 class Allowances(_Section, frozen=True):
@@ -294,14 +321,16 @@ class Allowances(_Section, frozen=True):
 
 
 class FirstResponseTerms(_Section, frozen=True, rename={"on_premises": "on-premises"}):
-    """Allowances by deployment and severity, for the first response or for the resolution."""
+    """The time allowed for a ticket's first response, by deployment and severity. The same class holds the
+    times allowed for a resolution."""
 
     cloud: Allowances
     on_premises: Allowances
 
 
 class ElapsedAllowances(Allowances, frozen=True):
-    """Allowances that run around the clock. None leaves the ordinary allowance in force."""
+    """The time allowed for each severity, counted around the clock and not in support hours. For a severity
+    that is None, the ordinary time in `first_response` applies."""
 
     def __post_init__(self) -> None:
         if any(allowance and allowance.endswith("bd") for allowance in astuple(self)):
@@ -309,22 +338,26 @@ class ElapsedAllowances(Allowances, frozen=True):
 
 
 class OutOfHours(FirstResponseTerms, frozen=True):
-    """The allowances for the first response to a ticket that is received outside support hours."""
+    """The times allowed for the first response to a ticket that is received outside support hours."""
 
     cloud: ElapsedAllowances
     on_premises: ElapsedAllowances
 
 
 class RepeatedMisses(_Section, frozen=True):
-    """So many missed first responses whose deadlines lie within so many dates."""
+    """A condition for a late credit: `missed` first responses were missed, and their deadlines all lie within
+    `days` calendar days."""
 
     missed: Annotated[int, Meta(ge=1, le=1_000)]
     days: Annotated[int, Meta(ge=1, le=3_660)]
 
 
 class LateCredit(_WithShare, frozen=True):
-    """A share of the month's fee for a missed first response: once, for each full `every_minutes` that it is
-    late, or only `after` repeated misses."""
+    """The credit for a missed first response, as a share of the month's fee.
+
+    By default it is paid once for each miss. With `every_minutes`, it is paid for each full interval of that
+    length by which the response is late. With `after`, it is paid only after repeated misses.
+    """
 
     percent_of_fee: PercentOfFee | None = None
     hours_of_fee: HoursOfFee | None = None
@@ -345,11 +378,11 @@ class SupportTerms(_Section, frozen=True):
     news_grace_minutes: Annotated[int, Meta(ge=0, le=100_000)]
     first_response: FirstResponseTerms
     zone: ZoneKey | None = None
-    """The time zone of the opening hours and holidays; None: that of the terms."""
+    """The time zone of the support hours and holidays. None means the time zone of the terms."""
     always_open: Annotated[
         tuple[Literal["down", "serious", "moderate", "limited"], ...], Meta(max_length=4)
     ] = ()
-    """The severities whose allowances run in elapsed time, on holidays too."""
+    """The severities whose deadlines run around the clock, including on weekends and holidays."""
     late_credit: Annotated[LateCredit | None, Since(3)] = None
     resolution: Annotated[FirstResponseTerms | None, Since(3)] = None
     out_of_hours: Annotated[OutOfHours | None, Since(4)] = None
@@ -360,7 +393,8 @@ class SupportTerms(_Section, frozen=True):
         return self.out_of_hours is not None or set(self.always_open) != set(Allowances.__struct_fields__)
 
     def allowances(self, severity: str) -> list[str]:
-        """The allowances of this severity in `first_response` and `resolution`."""
+        """Returns every time, such as "4h", that `first_response` and `resolution` allow for this
+        severity."""
         tables = filter(None, (self.first_response, self.resolution))
         found = (getattr(row, severity) for table in tables for row in (table.cloud, table.on_premises))
         return [*filter(None, found)]
@@ -377,8 +411,10 @@ class SupportTerms(_Section, frozen=True):
 
 
 def minutes_of_allowance(allowance: Allowance, terms: SupportTerms) -> int:
-    """How many minutes "30m", "4h" or "2bd" (business days) are. "nbd" has no fixed length, and counts as
-    one business day."""
+    """Converts an allowed time such as "30m", "4h" or "2bd" (business days) to minutes.
+
+    "nbd" (next business day) has no fixed length, and is counted as one business day.
+    """
     if allowance == NEXT_BUSINESS_DAY:
         return terms.business_day_minutes
     if allowance.endswith("bd"):
@@ -387,7 +423,7 @@ def minutes_of_allowance(allowance: Allowance, terms: SupportTerms) -> int:
 
 
 def weekly_minutes(terms: SupportTerms) -> int:
-    """The open minutes of a week without holidays."""
+    """Returns how many minutes support is open in a week without holidays."""
     days = (getattr(terms.week, name) for name in WEEKDAYS)
     return sum(
         len({minute for start, end in day for minute in range(minute_of_day(start), minute_of_day(end))})
@@ -400,30 +436,40 @@ CurrencyCode = Annotated[str, Meta(pattern=r"^[A-Z]{3}$(?!\n)")]
 
 
 class QuotaTerms(_Section, frozen=True):
-    """An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency."""
+    """The support hours that a subscription includes: one hour a year for each full `chf_per_hour` of its
+    annual price. Despite its name, `chf_per_hour` is read in the subscription's currency."""
 
     chf_per_hour: HourPrice
     warn_percent: Annotated[tuple[Annotated[int, Meta(ge=1, le=1_000)], ...], Meta(max_length=20)]
     per_hour: Annotated[dict[CurrencyCode, HourPrice], Meta(max_length=200), Since(3)] = {}
-    """Replaces `chf_per_hour` with an amount for each currency. One that is not listed has no quota."""
+    """For each currency, the amount of the annual price that buys one support hour. If this is not empty,
+    `chf_per_hour` is ignored, and a subscription in an unlisted currency has no support quota."""
 
     def __hash__(self) -> int:
         return hash((self.chf_per_hour, self.warn_percent))
 
     def price_of_hour(self, currency: str) -> Decimal | None:
-        """The yearly price that buys an hour; None where the currency has no quota."""
+        """Returns the amount of the annual price that buys one support hour, or None if subscriptions in this
+        currency have no support quota."""
         return self.per_hour.get(currency) if self.per_hour else self.chf_per_hour
 
 
 class Claim(_Section, frozen=True):
-    """The customer has to ask for a credit, within so many days of the last date of its period or outage;
-    None: at any time."""
+    """Requires the customer to claim each credit.
+
+    The claim is due `within_days` after the last date of the credit's period or outage. If `within_days` is
+    None, the customer may claim at any time.
+    """
 
     within_days: Annotated[int, Meta(ge=0, le=3_660)] | None
 
 
 class Cap(_WithShare, frozen=True):
-    """The most that is credited for one outage, in a period, in a billing period (`term`) or in 12 months."""
+    """An upper limit on credits, as a share of the fee.
+
+    `per` says what is limited: the credit for one `outage`, or the sum of the credits in an uptime `period`,
+    in a billing period (`term`), or in `12-months`.
+    """
 
     per: Literal["outage", "period", "term", "12-months"]
     percent_of_fee: Annotated[Decimal, Bounds(0, 10_000)] | None = None
@@ -431,20 +477,20 @@ class Cap(_WithShare, frozen=True):
 
 
 Share = Tier | PerDay | Blocks | LateCredit | Cap
-"""Each has either `percent_of_fee` or `hours_of_fee`."""
+"""A part of the terms that sets a share of the fee, with either `percent_of_fee` or `hours_of_fee`."""
 FeeBasis = Literal["days", "twelfth", "price"]
 
 
 class CreditTerms(_Section, frozen=True):
-    """What the fee of a day is, how small and how large credits can be, whether they have to be claimed, and
-    what becomes of them when the subscription ends."""
+    """The conditions that apply to all credits: how the fee is calculated, the minimum and the caps, whether
+    the customer must claim a credit, and whether unused credit is forfeited when the subscription ends."""
 
     fee: Annotated[FeeBasis, Since(3, Literal["days", "twelfth"])] = "days"
     claim: Claim | None = None
     at_end: Literal["owed", "forfeited"] = "owed"
     caps: Annotated[tuple[Cap, ...], Meta(max_length=4), Since(3)] = ()
     minimum: Annotated[Decimal, Bounds(0, 1_000_000), Since(3)] = Decimal(0)
-    """A credit that is not above it is 0."""
+    """A credit of this amount or less is reduced to 0. The amount is in the subscription's currency."""
 
     def __post_init__(self) -> None:
         if len({cap.per for cap in self.caps}) < len(self.caps):
@@ -453,7 +499,8 @@ class CreditTerms(_Section, frozen=True):
 
 
 class Plan(_Section, frozen=True):
-    """The sections in which a plan differs from the base. Each replaces that of the base whole."""
+    """The sections in which a plan differs from the base terms. A section that is set here completely
+    replaces the same section of the base terms."""
 
     uptime: UptimeTerms | UnsetType | None = UNSET
     outage: OutageTerms | UnsetType | None = UNSET
@@ -464,18 +511,23 @@ class Plan(_Section, frozen=True):
 
 _LINE_END = re.compile("\r\n|[\r\x0b\x0c\x85\u2028\u2029]")
 _CONTROL = re.compile("[\0-\t\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufffe\uffff]")
-"""The characters that become spaces in the vendor's texts: tabs, and those that could steer a terminal or
-reverse the direction of a page. They are listed by number, so that every Python reads terms alike."""
+"""Matches the characters that are replaced by spaces in the vendor's texts: tabs, terminal control codes and
+characters that reverse the text direction. They are listed by code point, so that the result does not depend
+on the Python version."""
 LONGEST_WORDS = {"title": 200, "text": 10_000, "name": 60, "definition": 1_000}
 """The most characters that each kind of the vendor's texts can have in one language."""
 ALL_WORDS_MOST = 60_000
-"""The most characters of all texts together. The review's form sends them twice, in up to 12 bytes each."""
+"""The maximum number of characters in all clauses and severity texts together. The limit exists because the
+console's review form submits these texts twice, in up to 12 bytes for each character."""
 BINDING_URL = re.compile(r"https?://[\w.-]+(:[0-9]+)?([/?#][\w.~:/?#@!$&'()*+,;=%\[\]-]*)?\Z", re.ASCII)
 
 
 class Texts(_Section, frozen=True):
-    """Plain text that the vendor wrote, by language; "" where there is none. Line ends become line feeds,
-    control characters become spaces, and spaces at the ends go, so every editor gives the same text."""
+    """One plain text that the vendor wrote, in each language. A missing translation is "".
+
+    The text is normalised so that it does not depend on the editor: line ends become line feeds, control
+    characters become spaces, and surrounding white space is removed.
+    """
 
     en: str = ""
     de: str = ""
@@ -489,7 +541,11 @@ class Texts(_Section, frozen=True):
         super().__post_init__()
 
     def pick(self, *languages: str) -> str:
-        """The text in the first of `languages` that has one, or else in any: an exclusion must not vanish."""
+        """Returns the text in the first of `languages` that has a translation, or else in any other language.
+
+        The fallback ensures that a reader sees every clause, such as an exclusion, even if it is not
+        translated.
+        """
         texts = asdict(self)
         return next(filter(None, map(texts.get, (*languages, *texts))), "")
 
@@ -510,14 +566,15 @@ class _Words(_Section, frozen=True):
 
 
 class Clause(_Words, frozen=True):
-    """A section of the SLA page that the vendor wrote, such as its exclusions. It changes no figure."""
+    """A section of the SLA page that the vendor wrote, such as its exclusions. It does not affect any
+    calculation."""
 
     title: Texts
     text: Texts
 
 
 class SeverityWords(_Words, frozen=True):
-    """What the vendor calls a severity, and which tickets have it."""
+    """The vendor's name for a ticket severity, and its definition of which tickets have that severity."""
 
     name: Texts = Texts()
     definition: Texts = Texts()
@@ -532,7 +589,8 @@ class Severities(_Section, frozen=True):
     limited: SeverityWords = SeverityWords()
 
     def pick(self, part: Literal["name", "definition"], *languages: str) -> dict[str, str]:
-        """The names or the definitions that the vendor gave, by severity, as `Texts.pick` chooses them."""
+        """Returns the vendor's name or definition for each severity that has one. `Texts.pick` chooses the
+        language."""
         picked = {severity: getattr(one, part).pick(*languages) for severity, one in asdict(self).items()}
         return {severity: text for severity, text in picked.items() if text}
 
@@ -542,7 +600,8 @@ DEFAULT_BRIDGE_HOURS = 6
 
 
 class Terms(_Section, frozen=True, dict=True):
-    """A complete document of terms. A section that is None makes no such promise."""
+    """A complete version of the terms of service. If a section such as `uptime` is None, the vendor makes no
+    promise on that subject."""
 
     zone: ZoneKey
     uptime: UptimeTerms | None
@@ -554,7 +613,7 @@ class Terms(_Section, frozen=True, dict=True):
     clauses: Annotated[tuple[Clause, ...], Meta(max_length=30), Since(4)] = ()
     severities: Annotated[Severities, Since(4)] = Severities()
     binding_url: Annotated[Annotated[str, Meta(max_length=1_000)] | None, Since(4)] = None
-    """The address of the legally binding text, which the SLA page only summarises."""
+    """The URL of the legally binding contract, which the SLA page only summarises."""
 
     def __post_init__(self) -> None:
         self._check_words()
@@ -586,12 +645,17 @@ class Terms(_Section, frozen=True, dict=True):
 
     @property
     def bridge_hours(self) -> int:
-        """The longest unmeasured time that counts as down. It is a matter of targets, which plans share, so
-        that of the base applies to all of them."""
+        """The longest gap in the measurements, in hours, that counts as downtime if the target was down
+        before and after the gap.
+
+        Subscriptions on different plans can share a target, so the value of the base terms applies to every
+        plan.
+        """
         return DEFAULT_BRIDGE_HOURS if self.uptime is None else self.uptime.bridge_hours
 
     def for_plan(self, plan: str | None) -> Terms:
-        """The terms of a subscription on `plan`. Those of no plan, or of an unknown one, are the base."""
+        """Returns the terms that apply to a subscription on `plan`. If `plan` is None or unknown, returns the
+        base terms."""
         return self._by_plan[plan] if plan in self.plans else self
 
     @cached_property
@@ -599,7 +663,7 @@ class Terms(_Section, frozen=True, dict=True):
         return {name: replace(self, plans={}, **_own_sections(plan)) for name, plan in self.plans.items()}
 
     def of_all_plans(self) -> list[Terms]:
-        """The base, and the terms of each plan."""
+        """Returns the base terms, followed by the complete terms of each plan."""
         return [self, *self._by_plan.values()] if self.plans else [self]
 
 
@@ -637,4 +701,4 @@ BUILT_IN_SUPPORT = SupportTerms(
 )
 BUILT_IN_QUOTA = QuotaTerms(chf_per_hour=Decimal("1000"), warn_percent=(75, 90, 100))
 BUILT_IN = Terms("Europe/Zurich", BUILT_IN_UPTIME, BUILT_IN_OUTAGE, BUILT_IN_SUPPORT, BUILT_IN_QUOTA)
-"""The terms of 2 February 2023, which apply until others are published."""
+"""The built-in terms, dated 2 February 2023. They apply until the vendor's own terms take effect."""

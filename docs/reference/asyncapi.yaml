@@ -2126,7 +2126,8 @@ components:
       - content-type
     AgentCondition:
       title: AgentCondition
-      description: A case of one of an agent's own conditions; `subject` is a target, or empty.
+      description: An operational problem that an agent reports about itself. `subject` is the affected target,
+        or empty if the problem is not about a target.
       type: object
       properties:
         name:
@@ -2222,7 +2223,8 @@ components:
       additionalProperties: false
     Blocks:
       title: Blocks
-      description: Each full block of `minutes` in the period's downtime earns a share of the fee.
+      description: 'A credit rule: the customer gets a share of the fee for each full block of `minutes` in the
+        period''s total downtime.'
       type: object
       properties:
         rule:
@@ -2253,8 +2255,8 @@ components:
       additionalProperties: false
     Cap:
       title: Cap
-      description: The most that is credited for one outage, in a period, in a billing period (`term`) or in 12
-        months.
+      description: 'An upper limit on credits, as a share of the fee. `per` says what is limited: the credit for
+        one `outage`, or the sum of the credits in an uptime `period`, in a billing period (`term`), or in `12-months`.'
       type: object
       properties:
         per:
@@ -2294,9 +2296,10 @@ components:
       - required
     CheckOptions:
       title: CheckOptions
-      description: 'What the agents'' file could say of the check named `check`, beyond that name. Nothing here
-        may name a file or a variable: whoever can configure targets must not get at an agent''s secrets. `path`
-        is the whole path where the name has only its beginning.'
+      description: The options of the check named `check`. They have the same meaning as in an agent's configuration
+        file. No option may refer to a file or an environment variable, because a person who can configure targets
+        must not be able to read an agent's secrets. `path` holds the full URL path if that is too long for the
+        check's name.
       type: object
       properties:
         check:
@@ -2378,8 +2381,8 @@ components:
       - check
     CheckOutcome:
       title: CheckOutcome
-      description: What one check of one target found; its location and slot are those of the `ProbeResults` it
-        is in.
+      description: The result of one check of one target. The enclosing `ProbeResults` event has the location and
+        the time.
       type: object
       properties:
         target:
@@ -2413,8 +2416,8 @@ components:
       - error
     Claim:
       title: Claim
-      description: 'The customer has to ask for a credit, within so many days of the last date of its period or
-        outage; None: at any time.'
+      description: Requires the customer to claim each credit. The claim is due `within_days` after the last date
+        of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
       type: object
       properties:
         within_days:
@@ -2428,7 +2431,8 @@ components:
       additionalProperties: false
     Clause:
       title: Clause
-      description: A section of the SLA page that the vendor wrote, such as its exclusions. It changes no figure.
+      description: A section of the SLA page that the vendor wrote, such as its exclusions. It does not affect any
+        calculation.
       type: object
       properties:
         title:
@@ -2441,8 +2445,9 @@ components:
       additionalProperties: false
     ClockAdvanced:
       title: ClockAdvanced
-      description: Time has passed. The SLA service records it when something is due and no other event comes, and
-        in the place of a dead letter.
+      description: A journal event that only advances the time. The SLA service records it when a timer is due and
+        no other event has arrived. The service also records it in place of an unreadable record that was sent to
+        the dead letters.
       type: object
       properties:
         type:
@@ -2452,7 +2457,8 @@ components:
       - type
     CreditAdjusted:
       title: CreditAdjusted
-      description: 'A later revision: `amount` is the difference to the one before, which can be negative.'
+      description: The SLA service has revised a credit. `amount` is the difference from the previous total, and
+        can be negative.
       type: object
       properties:
         type:
@@ -2519,9 +2525,9 @@ components:
       - journal
     CreditApproved:
       title: CreditApproved
-      description: An invoice may deduct the credit up to `total`, because no daily limit holds it, or somebody
-        released it. `amount` is the difference to what was approved before, which can be negative. Revisions that
-        were held have no event of their own, so their numbers are left out.
+      description: 'Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
+        `amount` is the difference from the total that was approved before, and can be negative. A revision that
+        was on hold gets no event of its own, so the `revision` numbers can have gaps.'
       type: object
       properties:
         type:
@@ -2577,7 +2583,7 @@ components:
       - period
     CreditGranted:
       title: CreditGranted
-      description: The first revision of a credit.
+      description: The SLA service has granted a new credit. This event is the credit's first revision.
       type: object
       properties:
         type:
@@ -2644,9 +2650,10 @@ components:
       - journal
     CreditSettled:
       title: CreditSettled
-      description: The customer got `amount` of the credit, or gave it back (below zero). `document` is the number
-        of the invoice or credit note, or the reference of a payment. `by` says which of these it is; release 0.1.0
-        left it out. `settlement` is the id of the settlement, where that is not `document`.
+      description: The customer received `amount` of a credit. A negative amount was taken back from the customer.
+        `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
+        credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
+        and is set only if that id differs from `document`.
       type: object
       properties:
         type:
@@ -2701,8 +2708,8 @@ components:
       - document
     CreditTerms:
       title: CreditTerms
-      description: What the fee of a day is, how small and how large credits can be, whether they have to be claimed,
-        and what becomes of them when the subscription ends.
+      description: 'The conditions that apply to all credits: how the fee is calculated, the minimum and the caps,
+        whether the customer must claim a credit, and whether unused credit is forfeited when the subscription ends.'
       type: object
       properties:
         fee:
@@ -2756,7 +2763,8 @@ components:
       additionalProperties: false
     DeadlineLifted:
       title: DeadlineLifted
-      description: The ticket was lowered to a severity that has no such deadline. `revision` is that of the deadline.
+      description: The ticket no longer has its response or resolution deadline, because it was lowered to a severity
+        without that deadline. `revision` continues the revision numbers of the deadline.
       type: object
       properties:
         type:
@@ -2794,8 +2802,9 @@ components:
       - journal
     DowntimeCorrected:
       title: DowntimeCorrected
-      description: '`imported`: it is history from a former monitor. It is no news to anybody, and counts the same,
-        except that counted requests overrule it.'
+      description: A person states that the target was in `state` from `starts_at` to `ends_at`, whatever the probes
+        measured. `imported` marks history from a former monitor. Imported history counts like any other correction,
+        except that subscribers are not notified and that request counts for the same time take precedence.
       type: object
       properties:
         type:
@@ -2847,7 +2856,8 @@ components:
       - at
     ElapsedAllowances:
       title: ElapsedAllowances
-      description: Allowances that run around the clock. None leaves the ordinary allowance in force.
+      description: The time allowed for each severity, counted around the clock and not in support hours. For a
+        severity that is None, the ordinary time in `first_response` applies.
       type: object
       properties:
         down:
@@ -2878,7 +2888,8 @@ components:
       additionalProperties: false
     EventRejected:
       title: EventRejected
-      description: An event that contradicts the history before it. It changed nothing.
+      description: The SLA service rejected an event because it was invalid or contradicted the earlier history.
+        The rejected event had no effect.
       type: object
       properties:
         type:
@@ -2899,7 +2910,8 @@ components:
       - journal
     Evidence:
       title: Evidence
-      description: 'One vote behind a state: which check, from which location, with which error.'
+      description: 'One probe result that led to a state change: the check, the location that ran it, and the error,
+        if any.'
       type: object
       properties:
         check:
@@ -2921,8 +2933,8 @@ components:
       - error
     Exact:
       title: Exact
-      description: Each millisecond of down time earns its local date's rate divided by that date's milliseconds,
-        so many `times`.
+      description: 'A credit rule: the customer gets the fee for the exact length of the downtime, multiplied by
+        `times`. Each millisecond is priced at the daily rate of its local date, divided by the length of that date.'
       type: object
       properties:
         rule:
@@ -2970,7 +2982,8 @@ components:
       - at
     FirstResponseTerms:
       title: FirstResponseTerms
-      description: Allowances by deployment and severity, for the first response or for the resolution.
+      description: The time allowed for a ticket's first response, by deployment and severity. The same class holds
+        the times allowed for a resolution.
       type: object
       properties:
         cloud:
@@ -3006,7 +3019,8 @@ components:
       additionalProperties: false
     HolidayHours:
       title: HolidayHours
-      description: 'Other opening hours for one date: a half-day, or hours on a Sunday.'
+      description: Support hours for one date that replace the hours of its weekday, such as for a half-day or an
+        open Sunday.
       type: object
       properties:
         date:
@@ -3048,8 +3062,9 @@ components:
       - hours
     ImportBatch:
       title: ImportBatch
-      description: So many different corrections, or counts of requests, have this `id`. They take effect together
-        once all have arrived, or five minutes after the last that did.
+      description: Marks a correction or a request count as part of the batch `id`, which has `size` different events.
+        The events of a batch take effect together once all have arrived. An incomplete batch takes effect about
+        five minutes after its latest event arrived.
       type: object
       properties:
         id:
@@ -3109,9 +3124,9 @@ components:
       - event
     JournalPosition:
       title: JournalPosition
-      description: The journal entry that caused an event, and the event's index among those that the entry caused.
-        `digest` is the running digest (SHA-256, hexadecimal) of every journal entry up to that one, and of every
-        event emitted before this one.
+      description: The journal entry that caused an event, and the event's index among all events that this entry
+        caused. `digest` is the running SHA-256, in hexadecimal, of all journal entries up to and including this
+        entry, and of all events that were emitted before this event.
       type: object
       properties:
         partition:
@@ -3136,8 +3151,9 @@ components:
       - digest
     LateCredit:
       title: LateCredit
-      description: 'A share of the month''s fee for a missed first response: once, for each full `every_minutes`
-        that it is late, or only `after` repeated misses.'
+      description: The credit for a missed first response, as a share of the month's fee. By default it is paid
+        once for each miss. With `every_minutes`, it is paid for each full interval of that length by which the
+        response is late. With `after`, it is paid only after repeated misses.
       type: object
       properties:
         percent_of_fee:
@@ -3168,10 +3184,12 @@ components:
       additionalProperties: false
     LocationConfigured:
       title: LocationConfigured
-      description: 'A location that staff have added: an agent, or another monitor if `monitor` names its format.
-        A `trusted` monitor''s outages need no confirmation. A monitor without `silent_after_s` cannot send a sign
-        of life. `names` has the target for each name that the monitor uses, and `cleared` when staff declared the
-        outage of a name to be over. `dismissed` are the suggested corrections that staff do not want.'
+      description: 'Staff have added or changed a location that reports over HTTPS. For a third-party monitor, `monitor`
+        names the format of its calls. For a Garant agent, `monitor` is None. - `trusted`: outages that the monitor
+        reports earn credits without a confirmation by staff. - `silent_after_s`: the monitor counts as silent after
+        this many seconds without a call. None means that the monitor cannot send heartbeats. - `names`: maps each
+        name that the monitor uses to a target. - `cleared`: maps such a name to the time at which staff declared
+        its outage to be over. - `dismissed`: the ids of the suggested corrections that staff have declined.'
       type: object
       properties:
         type:
@@ -3243,8 +3261,9 @@ components:
       - author
     LocationHeard:
       title: LocationHeard
-      description: The receiver accepted a call from the location `at` this time, and the last one with results
-        or a webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`.
+      description: Records when a location last called the HTTPS receiver. `at` is the time of the last accepted
+        call, and `reported_at` is the time of the last call that was more than a heartbeat. `problem` describes
+        what was wrong with the call at `problem_at`.
       type: object
       properties:
         type:
@@ -3376,7 +3395,8 @@ components:
       - at
     MaintenanceLimit:
       title: MaintenanceLimit
-      description: So many hours of downtime in a calendar week, month, quarter or year can be excluded.
+      description: At most `hours` of downtime can be excluded as maintenance in each calendar week, month, quarter
+        or year.
       type: object
       properties:
         hours:
@@ -3447,8 +3467,8 @@ components:
       additionalProperties: false
     MonitorReported:
       title: MonitorReported
-      description: The latest changes of one of a monitor's alerts, ordered by `at`. `name` is what the monitor
-        calls the thing that it watches; several alerts can have the same name.
+      description: The latest state changes of one alert of a third-party monitor, ordered by `at`. `name` is the
+        monitor's name for the monitored system. Several alerts can have the same name.
       type: object
       properties:
         type:
@@ -3561,7 +3581,7 @@ components:
       - journal
     OutOfHours:
       title: OutOfHours
-      description: The allowances for the first response to a ticket that is received outside support hours.
+      description: The times allowed for the first response to a ticket that is received outside support hours.
       type: object
       properties:
         cloud:
@@ -3626,7 +3646,8 @@ components:
       additionalProperties: false
     PerDay:
       title: PerDay
-      description: Each date that an outage of more than `longer_than_minutes` touches earns a share of the fee.
+      description: 'A credit rule: the customer gets a share of the fee for each local date that is touched by an
+        outage of more than `longer_than_minutes`.'
       type: object
       properties:
         rule:
@@ -3676,7 +3697,7 @@ components:
       additionalProperties: false
     PlainHeader:
       title: PlainHeader
-      description: A request header that is no secret.
+      description: An HTTP request header of a check. Its value is published on Kafka, so it must not be a secret.
       type: object
       properties:
         name:
@@ -3691,7 +3712,8 @@ components:
       - value
     Plan:
       title: Plan
-      description: The sections in which a plan differs from the base. Each replaces that of the base whole.
+      description: The sections in which a plan differs from the base terms. A section that is set here completely
+        replaces the same section of the base terms.
       type: object
       properties:
         uptime:
@@ -3740,7 +3762,8 @@ components:
       additionalProperties: false
     ProbeResult:
       title: ProbeResult
-      description: 'One result by itself: for replay files and other monitoring systems. Agents publish `ProbeResults`.'
+      description: The result of a single check, for use in replay files and by other monitoring systems. Garant's
+        agents publish `ProbeResults` instead.
       type: object
       properties:
         type:
@@ -3788,7 +3811,8 @@ components:
       - error
     ProbeResults:
       title: ProbeResults
-      description: What an agent found in one slot, for targets whose records are in the same partition.
+      description: The results that one agent measured in one probe interval (`slot`), for targets that share a
+        Kafka partition.
       type: object
       properties:
         type:
@@ -3814,7 +3838,8 @@ components:
       - results
     QuarterFigures:
       title: QuarterFigures
-      description: The uptime of a calendar quarter or year that is judged as a whole.
+      description: The uptime figures of a whole calendar quarter or year, for terms that promise uptime by quarter
+        or by year.
       type: object
       properties:
         window_ms:
@@ -3851,7 +3876,8 @@ components:
       - met
     QuotaChanged:
       title: QuotaChanged
-      description: The quota of a year has changed, for example with the price.
+      description: The support minutes that a subscription year includes have changed, for example because the price
+        has changed.
       type: object
       properties:
         type:
@@ -3975,7 +4001,8 @@ components:
       - journal
     QuotaTerms:
       title: QuotaTerms
-      description: An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency.
+      description: 'The support hours that a subscription includes: one hour a year for each full `chf_per_hour`
+        of its annual price. Despite its name, `chf_per_hour` is read in the subscription''s currency.'
       type: object
       properties:
         chf_per_hour:
@@ -4120,7 +4147,8 @@ components:
       - journal
     RepeatedMisses:
       title: RepeatedMisses
-      description: So many missed first responses whose deadlines lie within so many dates.
+      description: 'A condition for a late credit: `missed` first responses were missed, and their deadlines all
+        lie within `days` calendar days.'
       type: object
       properties:
         missed:
@@ -4137,7 +4165,7 @@ components:
       additionalProperties: false
     ReportedChange:
       title: ReportedChange
-      description: According to a monitor, something has been in this state since `at`.
+      description: A third-party monitor reported that one of its alerts changed to `state` at the time `at`.
       type: object
       properties:
         at:
@@ -4158,7 +4186,7 @@ components:
       - received_at
     RequestsCounted:
       title: RequestsCounted
-      description: So many requests reached the target in an interval, and so many of them failed.
+      description: The target received `total` requests in a time interval, and `failed` of those requests failed.
       type: object
       properties:
         type:
@@ -4198,7 +4226,8 @@ components:
       - failed
     ResolutionAtRisk:
       title: ResolutionAtRisk
-      description: Most of the time for the resolution has passed.
+      description: The ticket is still open, and `at_risk_percent` of the time that the terms allow for its resolution
+        has passed.
       type: object
       properties:
         type:
@@ -4231,7 +4260,8 @@ components:
       - journal
     ResolutionDue:
       title: ResolutionDue
-      description: The ticket is open, and has to be closed by `due_at`. It withdraws an earlier verdict.
+      description: The ticket is open, and has to be closed by `due_at`. For a reopened ticket, this event cancels
+        an earlier `ResolutionMet` or `ResolutionMissed`.
       type: object
       properties:
         type:
@@ -4604,7 +4634,7 @@ components:
       - at
     SeverityWords:
       title: SeverityWords
-      description: What the vendor calls a severity, and which tickets have it.
+      description: The vendor's name for a ticket severity, and its definition of which tickets have that severity.
       type: object
       properties:
         name:
@@ -4617,8 +4647,9 @@ components:
       additionalProperties: false
     Source:
       title: Source
-      description: The record that a journal entry came from. `repair` counts the times that skipped records were
-        added to the partition later, for the entries that were added so.
+      description: The position of the Kafka record that a journal entry was copied from. `repair` is 0 for an ordinary
+        entry. If `garant journal repair` added the entry later, `repair` is the number of that repair in the journal
+        partition.
       type: object
       properties:
         topic:
@@ -4643,7 +4674,7 @@ components:
       - offset
     StartedDay:
       title: StartedDay
-      description: Each started 24 hours earn one daily rate.
+      description: 'A credit rule: the customer gets one day''s fee for each started 24 hours of downtime.'
       type: object
       properties:
         rule:
@@ -4663,7 +4694,8 @@ components:
       - rule
     SubscriptionCancelled:
       title: SubscriptionCancelled
-      description: The service window ends at `ends_on` 00:00 local, exclusive; null withdraws the cancellation.
+      description: The subscription ends at 00:00 local time on `ends_on`, so that date is not included. If `ends_on`
+        is null, the event withdraws an earlier cancellation.
       type: object
       properties:
         type:
@@ -5017,9 +5049,9 @@ components:
       additionalProperties: false
     TargetConfigured:
       title: TargetConfigured
-      description: What agents are to probe, as a person or a program has asked for it; `author` is a staff id.
-        A `trial` is probed once, at once, by each of its locations. `page_group` is the group of the status page
-        that shows the target; without one it is not public.
+      description: A person or a program has configured a target for the agents to probe. `author` is a staff id.
+        If `trial` is true, each location probes the target immediately and only once. `page_group` is the group
+        in which the status page shows the target. A target without a group is not public.
       type: object
       properties:
         type:
@@ -5153,8 +5185,9 @@ components:
       - at
     TargetObserved:
       title: TargetObserved
-      description: The target has been watched up to `through`; after it nothing is known. For replay files and
-        other monitoring systems. The SLA service publishes `TargetsObserved`.
+      description: The target has been monitored up to the time `through`, and its state after that time is not
+        known yet. This event is for replay files and other monitoring systems. The SLA service publishes `TargetsObserved`
+        instead.
       type: object
       properties:
         type:
@@ -5211,7 +5244,7 @@ components:
       - because
     TargetsObserved:
       title: TargetsObserved
-      description: Each of the targets has been watched up to `through`.
+      description: Each of the targets has been monitored up to the time `through`.
       type: object
       properties:
         type:
@@ -5234,8 +5267,9 @@ components:
       - through
     Termination:
       title: Termination
-      description: 'The customer may terminate when `missed` of the last `of` periods were below `below_percent`;
-        None: below their target.'
+      description: The customer may terminate the subscription when uptime was too low in `missed` of the last `of`
+        periods. Too low means below `below_percent`, or below the period's uptime target if `below_percent` is
+        None.
       type: object
       properties:
         missed:
@@ -5258,7 +5292,8 @@ components:
       additionalProperties: false
     Terms:
       title: Terms
-      description: A complete document of terms. A section that is None makes no such promise.
+      description: A complete version of the terms of service. If a section such as `uptime` is None, the vendor
+        makes no promise on that subject.
       type: object
       properties:
         zone:
@@ -5342,7 +5377,8 @@ components:
       - journal
     TermsPublished:
       title: TermsPublished
-      description: Terms with every section, for one plan, in Europe/Zurich.
+      description: Publishes a version of the terms in the original format. In this format every section is required,
+        there are no plans, and the time zone is Europe/Zurich.
       type: object
       properties:
         type:
@@ -5370,8 +5406,8 @@ components:
       - terms
     TermsPublishedV2:
       title: TermsPublishedV2
-      description: Terms that use another time zone, plans, or any other field that `TermsPublished` does not have.
-        An unknown field makes them invalid.
+      description: Publishes terms that `TermsPublished` cannot hold, such as terms with plans or another time zone.
+        An unknown field in the terms makes the event invalid.
       type: object
       properties:
         type:
@@ -5399,8 +5435,9 @@ components:
       - terms
     TermsPublishedV3:
       title: TermsPublishedV3
-      description: Terms with caps, late credits, or any other field that `TermsPublishedV2` does not have. `form`
-        says which fields they may use, so that later ones need no other event.
+      description: Publishes terms that `TermsPublishedV2` cannot hold, such as terms with caps or credits for late
+        responses. `form` is the version of the terms' schema. A future field needs only a higher `form`, not a
+        new event type.
       type: object
       properties:
         type:
@@ -5496,8 +5533,9 @@ components:
       additionalProperties: false
     Texts:
       title: Texts
-      description: Plain text that the vendor wrote, by language; "" where there is none. Line ends become line
-        feeds, control characters become spaces, and spaces at the ends go, so every editor gives the same text.
+      description: 'One plain text that the vendor wrote, in each language. A missing translation is "". The text
+        is normalised so that it does not depend on the editor: line ends become line feeds, control characters
+        become spaces, and surrounding white space is removed.'
       type: object
       properties:
         en:
@@ -5685,8 +5723,8 @@ components:
       - at
     Tier:
       title: Tier
-      description: Below an uptime of `below_percent`, either `percent_of_fee` of the period's fee is credited,
-        or the fee for `hours_of_fee`.
+      description: One tier of a credit table, which applies when uptime is below `below_percent`. The credit is
+        either `percent_of_fee` percent of the period's fee, or the fee for `hours_of_fee` hours.
       type: object
       properties:
         below_percent:
@@ -5722,8 +5760,9 @@ components:
       - percent_of_fee
     Tiers:
       title: Tiers
-      description: A part of the period's fee, by its uptime. The lowest tier that was reached counts. Without tiers,
-        the promise has no credit.
+      description: 'A credit rule: the uptime of the period selects a tier, and that tier sets the credit. If the
+        uptime is below several tiers, only the tier with the lowest threshold is paid. With an empty list of tiers,
+        uptime is promised but no credit is paid.'
       type: object
       properties:
         rule:

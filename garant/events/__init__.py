@@ -1,7 +1,7 @@
-"""All events on Kafka, in a module for each producer. The names of their fields, and the order of these, are
-the wire format, which tests compare byte by byte: a change of meaning needs a new name.
+"""All events that Garant publishes on Kafka, with one module for each producer.
 
-No event holds personal data.
+The names and the order of an event's fields are its wire format, which tests compare byte by byte. To change
+what a field means, add an event with a new name. No event holds personal data.
 """
 
 # `X as X` tells the type checkers of other programs that X is exported.

@@ -1,5 +1,5 @@
-"""What customers are to get on invoices, and what they got; published by billing for other billing
-systems."""
+"""The events that billing publishes for other billing systems: a credit was approved, or a credit was
+settled."""
 
 from __future__ import annotations
 
@@ -12,11 +12,10 @@ from garant.money import Amount
 
 
 class CreditApproved(Struct, frozen=True, tag=True, tag_field="type"):
-    """An invoice may deduct the credit up to `total`, because no daily limit holds it, or somebody released
-    it.
+    """Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
 
-    `amount` is the difference to what was approved before, which can be negative. Revisions that were held
-    have no event of their own, so their numbers are left out.
+    `amount` is the difference from the total that was approved before, and can be negative. A revision that
+    was on hold gets no event of its own, so the `revision` numbers can have gaps.
     """
 
     account: Id
@@ -34,11 +33,11 @@ SettledBy = Literal["invoice", "void", "credit-note", "other-system", "hand"]
 
 
 class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """The customer got `amount` of the credit, or gave it back (below zero). `document` is the number of the
-    invoice or credit note, or the reference of a payment.
+    """The customer received `amount` of a credit. A negative amount was taken back from the customer.
 
-    `by` says which of these it is; release 0.1.0 left it out. `settlement` is the id of the settlement, where
-    that is not `document`.
+    `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
+    credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
+    and is set only if that id differs from `document`.
     """
 
     account: Id

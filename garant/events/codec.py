@@ -32,10 +32,11 @@ from garant.unicode14 import escape_unprintable, is_printable
 T = TypeVar("T")
 
 MAX_NESTING = 100
-"""Levels of arrays and objects in a record. Decoders give up at some depth, but which one depends on who
-calls them, and what is in the journal has to be readable everywhere."""
+"""The maximum depth of nested arrays and objects in a record. Without a fixed limit, the depth at which
+decoding fails would depend on the caller's stack, and some readers could not decode the journal."""
 _SHORT = 1_000
-"""A record of fewer bytes is never nested too deep for a decoder, and need not be checked."""
+"""A record with fewer bytes than this cannot be nested too deeply for a decoder, so its depth is not
+checked."""
 _MAX_REASON = 300
 _MAX_TYPE = 100
 
@@ -44,25 +45,30 @@ _BRACKETS = re.compile(rb"[][{}]")
 _STRINGS = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"', re.DOTALL)
 _ESCAPED_NUL = b"\\u0000"
 _BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
-"""Few records have any of these, and a single byte is found many times faster than several."""
+"""Single bytes for quick checks that skip slower work. Few records contain any of them, and searching for one
+byte is many times faster than searching for a sequence."""
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 _ASTRAL = re.compile(rb"[\xf0-\xf4][\x80-\xbf]{3}|\\u[dD][89abAB]\w\w\\u[dD]\w{3}")
-"""A character beyond U+FFFF in JSON, as UTF-8 or escaped."""
+"""Matches a character above U+FFFF in JSON, whether it is written in UTF-8 or as an escaped surrogate
+pair."""
 _QUOTING = "Invalid enum value "
-"""How the one error begins in which a JSON decoder quotes a text with `repr`."""
+"""The prefix of the only JSON decoding error that quotes the input with `repr`, whose output depends on the
+Python version."""
 
 
 class Undecodable(ValueError):
-    """Bytes that are no valid record; the message says what is wrong with them."""
+    """The bytes are not a valid record. The message says what is wrong with them."""
 
     def __init__(self, reason: str) -> None:
-        """Shortens a long `reason`, which may quote the whole record: it has to fit into another one."""
+        """Shortens a long `reason`. A reason may quote the whole invalid record, and must itself fit into a
+        Kafka record."""
         half = _MAX_REASON // 2
         super().__init__(reason if len(reason) <= _MAX_REASON else f"{reason[:half]} [...] {reason[-half:]}")
 
 
 class _Line(msgspec.Struct, kw_only=True, gc=False):
-    """Is decoded like a `ReplayLine` and encoded like a `JournalEntry`, with the instant left as it is."""
+    """A line of a replay file that can be encoded directly as a `JournalEntry`. Unlike `ReplayLine`, it keeps
+    `recorded_at` as text, which saves formatting the instant again."""
 
     recorded_at: str
     source: Source | None = None
@@ -123,7 +129,7 @@ def decode_event(data: bytes | msgspec.Raw) -> Event:
 
 
 def decode_probe_event(data: bytes | msgspec.Raw) -> ProbeEvent:
-    """Decodes one of the two events of probe.results, faster than `decode_event`. Raises Undecodable."""
+    """Decodes an event of the topic probe.results, faster than `decode_event`. Raises Undecodable."""
     return _decode_record(_probe_event, data)  # type: ignore[no-any-return]
 
 
@@ -143,7 +149,8 @@ def decode_location_event(data: bytes) -> LocationEvent:
 
 
 def decode_as(kind: type[T], data: bytes) -> T:
-    """Decodes what `encode` made of a `kind`, with the checks that apply to events. Raises Undecodable."""
+    """Decodes JSON that `encode` wrote into an instance of `kind`, with the same validation as for events.
+    Raises Undecodable."""
     return _decode_record(msgspec.json.Decoder(kind, dec_hook=_decode_value), data)  # type: ignore[no-any-return]
 
 
@@ -168,9 +175,10 @@ def decode_entry(data: bytes) -> JournalEntry:
 
 
 def decode_entry_with_event(data: bytes) -> DecodedEntry | None:
-    """Decodes a journal entry and its event in one pass. Returns None if either is invalid.
+    """Decodes a journal entry and its event in one pass.
 
-    `decode_entry` and `decode_event` then say what is wrong.
+    Returns None if the entry or the event is invalid. Call `decode_entry` and `decode_event` to get the
+    reason.
     """
     if _BACKSLASH in data and _ESCAPED_NUL in data:
         return None
@@ -196,10 +204,10 @@ def decode_line(data: bytes) -> ReplayLine:
 
 
 def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
-    """Returns the journal entry for a line of a replay file, encoded and decoded.
+    """Converts a line of a replay file to a journal entry, and returns that entry both encoded and decoded.
 
-    It is a shortcut for `decode_line`, `encode_entry` and `decode_entry_with_event`. Where it returns None,
-    the line is invalid or unusual, and only they can tell which.
+    This is a fast path for calling `decode_line`, `encode_entry` and `decode_entry_with_event` in turn. It
+    returns None if the line is invalid or merely unusual, and the caller must then use those three functions.
     """
     cut = None
     if len(data) >= _SHORT:
@@ -229,9 +237,10 @@ def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
 
 
 def type_of(data: bytes | msgspec.Raw) -> str | None:
-    """Returns the `type` that a record names, "" if it names none; None if it is not a JSON object.
+    """Returns the field `type` of a JSON record, "" if the record has no usable type, or None if the record
+    is not a JSON object.
 
-    Any object can be recorded in the journal, even if it is rejected there.
+    The journal can store any JSON object, even an object that the SLA service then rejects as an event.
     """
     try:
         record = _any.decode(data)
@@ -251,14 +260,15 @@ def compact(data: bytes | msgspec.Raw) -> bytes:
 def encode_state(state: Any) -> bytes:
     """Encodes the state of a projection as msgpack.
 
-    Instants and amounts become plain integers. A class of its own is saved as its `saved_form`, from which it
-    can be made again.
+    Instants and amounts become plain integers. An object that msgpack cannot encode is saved as its attribute
+    `saved_form`, and its class must accept that value as its only constructor argument.
     """
     return _state_encoder.encode(state)
 
 
 def state_decoder(kind: type[T]) -> msgspec.msgpack.Decoder[T]:
-    """Returns a decoder for what `encode_state` made of a `kind`. It raises msgspec.DecodeError."""
+    """Returns a decoder that reads the output of `encode_state` as an instance of `kind`. The decoder raises
+    msgspec.DecodeError for invalid data."""
     return msgspec.msgpack.Decoder(kind, dec_hook=lambda wanted, value: wanted(value))
 
 
@@ -281,8 +291,11 @@ def _decode_record(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw
 
 
 def _refuse_new_digits(decoder: msgspec.json.Decoder[Any], data: bytes) -> None:
-    """Raises Undecodable for a decimal with a digit that is newer than Unicode 14, as Python 3.11 does.
-    `Decimal` reads the digits of every script that its Python knows, and keeps no trace of them."""
+    """Raises Undecodable if a decimal field contains a digit that was added after Unicode 14.
+
+    Python 3.11 rejects such a digit, so every later Python must reject it too. The check looks at the raw
+    bytes, because `Decimal` silently converts the digits of any script to ASCII.
+    """
     if (masked := _ASTRAL.sub(_mask_if_new, data)) != data:
         try:
             decoder.decode(masked)

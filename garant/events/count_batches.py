@@ -1,4 +1,5 @@
-"""Puts counts of requests into a batch, so that the SLA projection restates a closed month only once."""
+"""Groups `RequestsCounted` events into a batch. The SLA projection applies a batch all at once, so it revises
+a closed month once and not for every event."""
 
 from __future__ import annotations
 
@@ -16,17 +17,23 @@ E = TypeVar("E")
 
 
 def is_backfill(events: Sequence[object], now: int) -> bool:
-    """Whether several counts among `events` ended over an hour before `now` (ms), and none has a batch yet.
-    Timely counts need no batch, and must not wait for an interrupted one of another target."""
+    """Whether `events` are a backfill of request counts, which should be published as a batch.
+
+    That is the case if at least two counts ended over an hour before `now` (ms), and no count has a batch
+    yet. Recent counts get no batch, because a batch would make them wait for an interrupted batch of another
+    target.
+    """
     counts = [one for one in events if isinstance(one, RequestsCounted)]
     return sum(one.until < now - HOUR for one in counts) > 1 and not any(one.batch for one in counts)
 
 
 def batch_counts(events: Sequence[E]) -> list[E | RequestsCounted]:
-    """Returns `events` in order, with all their counts in one new batch; a single count gets none.
+    """Returns `events` in order, with all `RequestsCounted` events assigned to one new batch. A single count
+    gets no batch.
 
-    Of equal counts only the last is kept: it replaces the others, and would come after the batch is complete.
-    The same counts always get the same id, so that publishing them again completes an interrupted batch.
+    Of several identical counts only the last is kept, because a duplicate could arrive after the batch is
+    complete. The same counts always get the same batch id, so publishing them again completes an interrupted
+    batch.
     """
     last = {replace(one, batch=None): at for at, one in enumerate(events) if isinstance(one, RequestsCounted)}
     batch = ImportBatch(sha256(encode(list(last))).hexdigest()[:16], len(last)) if len(last) > 1 else None

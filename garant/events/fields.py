@@ -1,4 +1,5 @@
-"""The types of fields that several events have. A value outside their bounds makes an event invalid."""
+"""The field types that several events share. A value outside the bounds of its type makes the event
+invalid."""
 
 from __future__ import annotations
 
@@ -16,17 +17,18 @@ Currency = Annotated[str, Meta(min_length=3, max_length=3)]
 Error = Annotated[str, Meta(max_length=200)]
 Text = Annotated[str, Meta(max_length=1_000)]
 CreditId = Annotated[str, Meta(min_length=1, max_length=500)]
-"""Longer than other ids, because it contains that of the subscription."""
+"""The id of a credit. It may be longer than other ids, because it contains the id of the subscription."""
 Int32 = Annotated[int, Meta(ge=0, le=2**31 - 1)]
 Offset = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 Duration = Annotated[int, Meta(ge=0, le=2**63 - 1)]
-"""In ms."""
+"""A length of time in milliseconds."""
 Deployment = Literal["cloud", "on-premises"]
 CreditCause = Literal["uptime", "outage", "response"]
 TicketKind = Literal["account", "bug", "global", "unclassified"]
 
 
 def check_year(day: date, least: int = FIRST_YEAR) -> None:
-    """Raises ValueError where the year of `day` is most likely a typing error."""
+    """Raises ValueError if the year of `day` is before `least` or after 2099, which is most likely a typing
+    error."""
     if not least <= day.year <= LAST_YEAR:
         raise ValueError(f"{day} lies outside the years {least} to {LAST_YEAR}; correct the year")

@@ -1,4 +1,5 @@
-"""The entries of the journal: each has an event, when it was recorded, and which record it came from."""
+"""The entries of the journal. Each entry holds an event, the time at which it was recorded, and the position
+of the Kafka record that it came from."""
 
 from __future__ import annotations
 
@@ -22,8 +23,11 @@ from garant.time import Instant
 
 
 class ClockAdvanced(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """Time has passed. The SLA service records it when something is due and no other event comes, and in the
-    place of a dead letter."""
+    """A journal event that only advances the time.
+
+    The SLA service records it when a timer is due and no other event has arrived. The service also records it
+    in place of an unreadable record that was sent to the dead letters.
+    """
 
 
 TargetEvent = (
@@ -36,12 +40,16 @@ TargetEvent = (
     | RequestsCounted
 )
 Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | AnyTermsPublished | ClockAdvanced
-"""All events that the journal can hold. What the SLA service emits is an `EmittedEvent`."""
+"""Any event that the journal can hold. The events that the SLA service emits have the type `EmittedEvent`
+instead."""
 
 
 class Source(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The record that a journal entry came from. `repair` counts the times that skipped records were added to
-    the partition later, for the entries that were added so."""
+    """The position of the Kafka record that a journal entry was copied from.
+
+    `repair` is 0 for an ordinary entry. If `garant journal repair` added the entry later, `repair` is the
+    number of that repair in the journal partition.
+    """
 
     topic: Annotated[str, Meta(max_length=249)]
     partition: Int32
@@ -58,7 +66,7 @@ class JournalEntry(Struct, frozen=True, gc=False):
 
 
 class DecodedEntry(Struct, frozen=True):
-    """The same entry with its event decoded."""
+    """An entry of the journal, with its event decoded."""
 
     recorded_at: Instant
     source: Source | None
@@ -72,4 +80,5 @@ class ReplayLine(Struct, frozen=True):
     event: Raw
     source: Source | None = None
     stated: Any = None
-    """True: the state or observation is not the probes' own. False: it is. Any other value says nothing."""
+    """Where the state or observation on this line came from: False if the probes measured it, and True if it
+    came from elsewhere, such as from a person. Any other value is treated as if the field were missing."""

@@ -1,5 +1,5 @@
-"""The locations that report over HTTPS, agents and other monitors: how staff have configured them, and what
-the receiver has heard from them."""
+"""Events about the probe locations that report over HTTPS, which are agents and third-party monitors. They
+hold each location's configuration and the reports that the receiver got from it."""
 
 from __future__ import annotations
 
@@ -11,15 +11,20 @@ from garant.events.fields import Id, Text
 from garant.time import Instant
 
 MAX_CHANGES = 50
-"""How many changes of one alert are remembered."""
+"""The maximum number of state changes that `MonitorReported` holds for one alert."""
 
 
 class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """A location that staff have added: an agent, or another monitor if `monitor` names its format.
+    """Staff have added or changed a location that reports over HTTPS.
 
-    A `trusted` monitor's outages need no confirmation. A monitor without `silent_after_s` cannot send a sign
-    of life. `names` has the target for each name that the monitor uses, and `cleared` when staff declared the
-    outage of a name to be over. `dismissed` are the suggested corrections that staff do not want.
+    For a third-party monitor, `monitor` names the format of its calls. For a Garant agent, `monitor` is None.
+
+    - `trusted`: outages that the monitor reports earn credits without a confirmation by staff.
+    - `silent_after_s`: the monitor counts as silent after this many seconds without a call. None means that
+      the monitor cannot send heartbeats.
+    - `names`: maps each name that the monitor uses to a target.
+    - `cleared`: maps such a name to the time at which staff declared its outage to be over.
+    - `dismissed`: the ids of the suggested corrections that staff have declined.
     """
 
     location: Id
@@ -35,7 +40,8 @@ class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_
 
 
 class AgentCondition(Struct, frozen=True):
-    """A case of one of an agent's own conditions; `subject` is a target, or empty."""
+    """An operational problem that an agent reports about itself. `subject` is the affected target, or empty
+    if the problem is not about a target."""
 
     name: Id
     subject: Annotated[str, Meta(max_length=200)] = ""
@@ -44,8 +50,11 @@ class AgentCondition(Struct, frozen=True):
 
 
 class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """The receiver accepted a call from the location `at` this time, and the last one with results or a
-    webhook's body at `reported_at`. `problem` says what was wrong with a call at `problem_at`."""
+    """Records when a location last called the HTTPS receiver.
+
+    `at` is the time of the last accepted call, and `reported_at` is the time of the last call that was more
+    than a heartbeat. `problem` describes what was wrong with the call at `problem_at`.
+    """
 
     location: Id
     at: Instant | None = None
@@ -56,7 +65,7 @@ class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
 
 
 class ReportedChange(Struct, frozen=True):
-    """According to a monitor, something has been in this state since `at`."""
+    """A third-party monitor reported that one of its alerts changed to `state` at the time `at`."""
 
     at: Instant
     state: Literal["up", "down"]
@@ -64,8 +73,10 @@ class ReportedChange(Struct, frozen=True):
 
 
 class MonitorReported(Struct, frozen=True, tag=True, tag_field="type"):
-    """The latest changes of one of a monitor's alerts, ordered by `at`. `name` is what the monitor calls the
-    thing that it watches; several alerts can have the same name."""
+    """The latest state changes of one alert of a third-party monitor, ordered by `at`.
+
+    `name` is the monitor's name for the monitored system. Several alerts can have the same name.
+    """
 
     location: Id
     alert: Id

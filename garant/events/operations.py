@@ -1,4 +1,4 @@
-"""What operators state about a target: maintenance, and corrections of its downtime."""
+"""The events that operators publish about a target: maintenance, and corrections of its downtime."""
 
 from __future__ import annotations
 
@@ -26,16 +26,23 @@ class MaintenanceCancelled(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class ImportBatch(Struct, frozen=True):
-    """So many different corrections, or counts of requests, have this `id`. They take effect together once
-    all have arrived, or five minutes after the last that did."""
+    """Marks a correction or a request count as part of the batch `id`, which has `size` different events.
+
+    The events of a batch take effect together once all have arrived. An incomplete batch takes effect about
+    five minutes after its latest event arrived.
+    """
 
     id: Id
     size: Annotated[int, Meta(ge=1, le=2**31 - 1)]
 
 
 class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """`imported`: it is history from a former monitor. It is no news to anybody, and counts the same, except
-    that counted requests overrule it."""
+    """A person states that the target was in `state` from `starts_at` to `ends_at`, whatever the probes
+    measured.
+
+    `imported` marks history from a former monitor. Imported history counts like any other correction, except
+    that subscribers are not notified and that request counts for the same time take precedence.
+    """
 
     target: Id
     starts_at: Instant

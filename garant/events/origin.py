@@ -1,6 +1,7 @@
-"""The header `origin`, by which readers recognise a record that was published twice.
+"""The Kafka header `origin`, by which consumers recognise a record that was published twice.
 
-A reader remembers the highest origin of each stream, and drops every record whose origin is not higher.
+A consumer stores the highest origin that it has seen in each stream, and drops every record whose origin is
+not higher.
 """
 
 from __future__ import annotations
@@ -10,12 +11,12 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 ORIGIN = "origin"
-"""The header that says which record this one was caused by: an `Origin` as text."""
+"""The name of the Kafka header that identifies the cause of a record. Its value is an `Origin` as text."""
 
 
 class Origin(NamedTuple):
-    """Where in a stream the cause of a record is. One cause may lead to several records: `step` counts
-    them."""
+    """The position, in a source stream, of the input that caused a record. If one input causes several
+    records, `step` numbers them."""
 
     stream: str
     partition: int
@@ -24,12 +25,13 @@ class Origin(NamedTuple):
 
     @property
     def stream_partition(self) -> str:
-        """The part of the stream that is in order: "STREAM/PARTITION"."""
+        """ "STREAM/PARTITION". Only origins that have the same stream and partition can be compared by
+        position."""
         return f"{self.stream}/{self.partition}"
 
     @property
     def position(self) -> tuple[int, int]:
-        """The offset and step in that part. Readers remember the highest ones."""
+        """The offset and the step, which order the origins within one partition of a stream."""
         return self.offset, self.step
 
     def __str__(self) -> str:
@@ -37,11 +39,12 @@ class Origin(NamedTuple):
 
 
 _ORIGIN = re.compile(r"(.{1,249})/([0-9]{1,9})/([0-9]{1,18})/([0-9]{1,9})", re.DOTALL)
-"""Numbers are so short that every snapshot and every database can hold them."""
+"""Matches an origin as text. The number of digits is limited so that each number fits into the integer types
+of snapshots and databases."""
 
 
 def parse_origin(text: str) -> Origin:
-    """The origin written in a header. Raises ValueError."""
+    """Parses the value of an `origin` header. Raises ValueError if it is malformed."""
     match = _ORIGIN.fullmatch(text)
     if match is None:
         raise ValueError(f"{text[:60]!r} is not an origin; it is written STREAM/PARTITION/OFFSET/STEP")
@@ -49,18 +52,21 @@ def parse_origin(text: str) -> Origin:
 
 
 def origin_of(headers: Iterable[tuple[str, bytes | None]]) -> Origin | None:
-    """The origin in a record's headers; None where it has none. Raises ValueError for one that cannot be
-    read. Of two such headers the last counts, as for every reader of `Record.headers`."""
+    """Returns the origin in a record's headers, or None if the record has no `origin` header.
+
+    Raises ValueError if the header is malformed. If the header occurs twice, the last value is used, as it is
+    for all other headers.
+    """
     values = [value for name, value in headers if name == ORIGIN]
     return parse_origin((values[-1] or b"").decode()) if values else None
 
 
 def remember_origin(highest: dict[str, tuple[int, int]], topic: str, origin: Origin) -> bool:
-    """Remembers the highest origin of each stream on `topic`, in `highest`. Returns False where `origin` is
-    not beyond it: then the record is a repeat.
+    """Stores `origin` in `highest` and returns True if it is the highest origin so far of its stream on
+    `topic`. Otherwise returns False, which means that the record is a duplicate.
 
-    Each topic has its own highest origins. Otherwise whoever may write to one topic could publish a high
-    number there under the stream of another, and readers would drop everything on that one.
+    Origins are tracked separately for each topic. If they were not, a producer with access to one topic could
+    publish a very high origin there, and make consumers drop all records of another topic.
     """
     name = f"{topic}/{origin.stream_partition}"
     if origin.position <= highest.get(name, (-1, -1)):

@@ -1,4 +1,5 @@
-"""What agents publish, and what the SLA service derives from it for each target."""
+"""The events about probing: the results that agents publish, and the target states that the SLA service
+derives from those results."""
 
 from __future__ import annotations
 
@@ -12,14 +13,17 @@ from garant.events.operations import ImportBatch
 from garant.time import Instant
 
 MAX_CHECKS, MAX_LOCATIONS = 100, 20
-"""The most that one target may have. Each location votes on each check in every slot."""
+"""The maximum numbers of checks and of locations for one target. They limit the work for each probe interval,
+in which every location reports on every check."""
 MAX_EVIDENCE = 50
-"""How many votes a change of state names at most: the first in sorted order."""
+"""The maximum number of probe results that a state change lists as evidence. If there are more, they are
+sorted and the first 50 are kept."""
 MAX_RESULTS = 1_000
-"""How many results, or targets, one record holds at most."""
+"""The maximum number of results in one `ProbeResults` event, and of targets in one `TargetsObserved`
+event."""
 ProbeOutcome = Literal["up", "down", "unknown"]
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
-"""In microseconds."""
+"""The round-trip time of a check, in microseconds."""
 RequestCount = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 PromQl = Annotated[str, Meta(min_length=1, max_length=10_000)]
 
@@ -32,7 +36,8 @@ class Check(Struct, frozen=True):
 
 
 class Evidence(Struct, frozen=True):
-    """One vote behind a state: which check, from which location, with which error."""
+    """One probe result that led to a state change: the check, the location that ran it, and the error, if
+    any."""
 
     check: Id
     location: Id
@@ -51,17 +56,18 @@ class TargetDeclared(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class PlainHeader(Struct, frozen=True):
-    """A request header that is no secret."""
+    """An HTTP request header of a check. Its value is published on Kafka, so it must not be a secret."""
 
     name: Id
     value: Annotated[str, Meta(max_length=2_000)]
 
 
 class CheckOptions(Struct, frozen=True, omit_defaults=True):
-    """What the agents' file could say of the check named `check`, beyond that name. Nothing here may name a
-    file or a variable: whoever can configure targets must not get at an agent's secrets.
+    """The options of the check named `check`. They have the same meaning as in an agent's configuration file.
 
-    `path` is the whole path where the name has only its beginning.
+    No option may refer to a file or an environment variable, because a person who can configure targets must
+    not be able to read an agent's secrets. `path` holds the full URL path if that is too long for the check's
+    name.
     """
 
     check: Id
@@ -79,10 +85,10 @@ class CheckOptions(Struct, frozen=True, omit_defaults=True):
 
 
 class TargetConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """What agents are to probe, as a person or a program has asked for it; `author` is a staff id.
+    """A person or a program has configured a target for the agents to probe. `author` is a staff id.
 
-    A `trial` is probed once, at once, by each of its locations. `page_group` is the group of the status page
-    that shows the target; without one it is not public.
+    If `trial` is true, each location probes the target immediately and only once. `page_group` is the group
+    in which the status page shows the target. A target without a group is not public.
     """
 
     target: Id
@@ -101,7 +107,8 @@ class TargetConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_fi
 
 
 class ProbeResult(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """One result by itself: for replay files and other monitoring systems. Agents publish `ProbeResults`."""
+    """The result of a single check, for use in replay files and by other monitoring systems. Garant's agents
+    publish `ProbeResults` instead."""
 
     target: Id
     check: Id
@@ -113,7 +120,8 @@ class ProbeResult(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
 
 
 class CheckOutcome(Struct, frozen=True, gc=False):
-    """What one check of one target found; its location and slot are those of the `ProbeResults` it is in."""
+    """The result of one check of one target. The enclosing `ProbeResults` event has the location and the
+    time."""
 
     target: Id
     check: Id
@@ -123,7 +131,8 @@ class CheckOutcome(Struct, frozen=True, gc=False):
 
 
 class ProbeResults(Struct, frozen=True, tag=True, tag_field="type"):
-    """What an agent found in one slot, for targets whose records are in the same partition."""
+    """The results that one agent measured in one probe interval (`slot`), for targets that share a Kafka
+    partition."""
 
     location: Id
     slot: Instant
@@ -141,9 +150,10 @@ class TargetStateChanged(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class TargetObserved(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The target has been watched up to `through`; after it nothing is known.
+    """The target has been monitored up to the time `through`, and its state after that time is not known yet.
 
-    For replay files and other monitoring systems. The SLA service publishes `TargetsObserved`.
+    This event is for replay files and other monitoring systems. The SLA service publishes `TargetsObserved`
+    instead.
     """
 
     target: Id
@@ -151,14 +161,14 @@ class TargetObserved(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
 
 
 class TargetsObserved(Struct, frozen=True, tag=True, tag_field="type"):
-    """Each of the targets has been watched up to `through`."""
+    """Each of the targets has been monitored up to the time `through`."""
 
     targets: Annotated[tuple[Id, ...], Meta(max_length=MAX_RESULTS)]
     through: Instant
 
 
 class RequestsCounted(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """So many requests reached the target in an interval, and so many of them failed."""
+    """The target received `total` requests in a time interval, and `failed` of those requests failed."""
 
     target: Id
     since: Instant = field(name="from")

@@ -1,4 +1,4 @@
-"""Drops the events that a consumer has seen before, with any Kafka client."""
+"""Lets a consumer of Garant's topics drop duplicate events. It works with any Kafka client."""
 
 from __future__ import annotations
 
@@ -13,14 +13,15 @@ Headers = Mapping[str, bytes | str | None] | Iterable[tuple[str, bytes | str | N
 
 
 class HistoryRewound(OperatorError):
-    """A new event has the origin of an earlier one, because Garant has lost part of its history."""
+    """A new event has the same origin as an earlier event. This happens when Garant has lost part of its
+    history, such as after a restore from a backup."""
 
 
 class RepeatFilter:
-    """Tells new events from repeats, which follow a crash of Garant or of the consumer.
+    """Detects duplicate events, which can occur after a crash of Garant or of the consumer.
 
-    Store the result of `save()` in the same transaction as the event's effect, and pass that text as `saved`
-    to continue. The text grows with the number of partitions, not with the number of events.
+    Store the result of `save()` in the same transaction as the event's effect. After a restart, pass that
+    text as `saved`. The text grows with the number of partitions, not with the number of events.
     """
 
     def __init__(self, saved: str | None = None) -> None:
@@ -28,8 +29,12 @@ class RepeatFilter:
         self._highest = {name: (offset, step) for name, (offset, step) in highest.items()}
 
     def is_new(self, topic: str, partition: int, headers: Headers) -> bool:
-        """Whether this is the first record with its event; if so, the filter remembers it. Raises ValueError
-        for a record without an origin, and HistoryRewound."""
+        """Returns True and remembers the event if the filter has not seen it before. Returns False for a
+        duplicate.
+
+        Raises ValueError if the record has no `origin` header. Raises HistoryRewound if a new event reuses an
+        origin.
+        """
         text = {
             name: one.decode() if isinstance(one, bytes) else one
             for name, one in dict(headers or ()).items()
@@ -52,5 +57,5 @@ class RepeatFilter:
         return False
 
     def save(self) -> str:
-        """Everything that the filter remembers, as JSON."""
+        """Returns the state of the filter as JSON, to be passed to the constructor after a restart."""
         return json.dumps([self._highest, self._newest])

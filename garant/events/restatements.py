@@ -1,7 +1,9 @@
-"""Restatements: what the SLA service publishes, once, where an earlier release concluded something else.
+"""Helpers for restatements. The SLA service publishes a restatement, once, if its present rules give another
+result for a month or a credit than an earlier release published.
 
-One repeats the last revision of a month or a credit by the present rules. It is not part of the history or
-its digest. That of a credit has revision 0 and amount 0, so that no reader takes it for a further revision.
+A restatement repeats the last revision of the month or credit, as the present rules calculate it. It is not
+part of the history or of its digest. The restatement of a credit has revision 0 and amount 0, so that no
+consumer books it as a further revision.
 """
 
 from __future__ import annotations
@@ -12,14 +14,17 @@ from garant.events import Credit, EmittedEvent
 from garant.events.codec import encode
 
 FIRST_RESTATED_INDEX = 2**30
-"""No journal entry causes so many events, so a restatement never has the position of one."""
+"""The lowest `journal.index` of a restatement. No journal entry causes this many events, so a restatement
+never has the same position as an ordinary event."""
 
 
 def is_restatement(event: EmittedEvent) -> bool:
-    """Whether the event is a restatement, which no journal entry has caused."""
+    """Whether the SLA service published `event` to restate a result of an earlier release, and not because of
+    a journal entry."""
     return event.journal.index >= FIRST_RESTATED_INDEX
 
 
 def encode_without_digest(credit: Credit) -> bytes:
-    """Encodes a revision without what other events decide of it: its digest, and its index among them."""
+    """Encodes a revision of a credit with `journal.digest` and `journal.index` cleared. Those two fields
+    depend on other events, so they would get in the way of comparing revisions."""
     return encode(replace(credit, journal=replace(credit.journal, index=0, digest="")))

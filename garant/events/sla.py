@@ -1,4 +1,4 @@
-"""What the SLA service emits, each event with the journal entry that caused it."""
+"""The events that the SLA service emits. Each event names the journal entry that caused it."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from garant.time import Instant
 
 
 class JournalPosition(Struct, frozen=True, gc=False):
-    """The journal entry that caused an event, and the event's index among those that the entry caused.
+    """The journal entry that caused an event, and the event's index among all events that this entry caused.
 
-    `digest` is the running digest (SHA-256, hexadecimal) of every journal entry up to that one, and of every
-    event emitted before this one.
+    `digest` is the running SHA-256, in hexadecimal, of all journal entries up to and including this entry,
+    and of all events that were emitted before this event.
     """
 
     partition: Int32
@@ -32,7 +32,8 @@ POSITION_PENDING = JournalPosition(0, 0, 0, "")
 
 
 class QuarterFigures(Struct, frozen=True, gc=False):
-    """The uptime of a calendar quarter or year that is judged as a whole."""
+    """The uptime figures of a whole calendar quarter or year, for terms that promise uptime by quarter or by
+    year."""
 
     window_ms: Duration
     excluded_ms: Duration
@@ -43,7 +44,8 @@ class QuarterFigures(Struct, frozen=True, gc=False):
 
 
 class EndOfPeriod:
-    """A base class for a month's figures, which gives access to the quarter or year that the month ends."""
+    """A mixin for the figures of a month. If the month is the last of a quarter or year for which uptime is
+    promised, the mixin gives access to the figures of that longer period."""
 
     __slots__ = ()
     if TYPE_CHECKING:
@@ -52,12 +54,13 @@ class EndOfPeriod:
 
     @property
     def longer(self) -> QuarterFigures | None:
-        """The figures of the quarter or year that ends with this month, if one does."""
+        """The figures of the quarter or year that ends with this month, or None if the month has no such
+        figures."""
         return self.year or self.quarter
 
     @property
     def length(self) -> PeriodLength:
-        """The length of the longest period that ends with this month."""
+        """ "year" or "quarter" if this month has the figures of such a period, and otherwise "month"."""
         return "year" if self.year else "quarter" if self.quarter else "month"
 
 
@@ -75,15 +78,17 @@ class MonthClosed(Struct, EndOfPeriod, frozen=True, gc=False, omit_defaults=True
     terms: Id
     journal: JournalPosition
     quarter: QuarterFigures | None = None
-    """Only on the last month in service of a quarter that is judged as a whole."""
+    """The figures of the whole quarter, if the terms promise uptime by quarter. They are set only on the last
+    month of the quarter in which the subscription was active."""
     may_terminate: bool = False
     """The period that ends with this month gives the customer the right to terminate."""
     year: QuarterFigures | None = None
-    """Only on the last month in service of a year that is judged as a whole."""
+    """The figures of the whole year, if the terms promise uptime by year. They are set only on the last month
+    of the year in which the subscription was active."""
 
 
 class CreditGranted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The first revision of a credit."""
+    """The SLA service has granted a new credit. This event is the credit's first revision."""
 
     account: Id
     subscription: Id
@@ -100,7 +105,8 @@ class CreditGranted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
 
 
 class CreditAdjusted(CreditGranted, frozen=True, tag=True, tag_field="type"):
-    """A later revision: `amount` is the difference to the one before, which can be negative."""
+    """The SLA service has revised a credit. `amount` is the difference from the previous total, and can be
+    negative."""
 
 
 class ResponseDue(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
@@ -151,7 +157,8 @@ class ResponseLate(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
 
 
 class ResolutionDue(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The ticket is open, and has to be closed by `due_at`. It withdraws an earlier verdict."""
+    """The ticket is open, and has to be closed by `due_at`. For a reopened ticket, this event cancels an
+    earlier `ResolutionMet` or `ResolutionMissed`."""
 
     account: Id
     subscription: Id
@@ -165,7 +172,8 @@ class ResolutionDue(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
 
 
 class ResolutionAtRisk(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """Most of the time for the resolution has passed."""
+    """The ticket is still open, and `at_risk_percent` of the time that the terms allow for its resolution has
+    passed."""
 
     account: Id
     subscription: Id
@@ -196,7 +204,8 @@ class ResolutionMissed(Struct, frozen=True, gc=False, tag=True, tag_field="type"
 
 
 class DeadlineLifted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The ticket was lowered to a severity that has no such deadline. `revision` is that of the deadline."""
+    """The ticket no longer has its response or resolution deadline, because it was lowered to a severity
+    without that deadline. `revision` continues the revision numbers of the deadline."""
 
     account: Id
     subscription: Id
@@ -223,7 +232,8 @@ class QuotaOpened(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class QuotaChanged(QuotaOpened, frozen=True, tag=True, tag_field="type"):
-    """The quota of a year has changed, for example with the price."""
+    """The support minutes that a subscription year includes have changed, for example because the price has
+    changed."""
 
 
 class QuotaUsed(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
@@ -258,7 +268,8 @@ class TermsNoticeDue(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class EventRejected(Struct, frozen=True, tag=True, tag_field="type"):
-    """An event that contradicts the history before it. It changed nothing."""
+    """The SLA service rejected an event because it was invalid or contradicted the earlier history. The
+    rejected event had no effect."""
 
     reason: str
     source: Source | None

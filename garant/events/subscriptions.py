@@ -1,4 +1,4 @@
-"""Subscriptions that started, changed and were cancelled; published by billing."""
+"""The events that billing publishes when a subscription starts, changes or is cancelled."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ from garant.events.fields import Currency, Deployment, Id, Term, check_year
 from garant.money import Amount, format_amount
 
 MAX_TARGETS = 1_000
-"""The most that one subscription may have."""
+"""The maximum number of targets in one subscription."""
 MAX_PRICE = 10**14
-"""In hundredths. The credits of a hundred years still fit into an `Amount` column."""
+"""A price must be below this limit, which is in hundredths of the currency's unit. At this price, the credits
+of a hundred years still fit into a database column for amounts."""
 Targets = Annotated[tuple[Id, ...], Meta(max_length=MAX_TARGETS)]
 
 MAX_PLAN = 200
@@ -32,7 +33,8 @@ else:
 
 
 def _read_plan(plan: object) -> str | None:
-    """What cannot be the name of any plan is, like an unknown name, the base."""
+    """Returns `plan` as a plan name, or None if it cannot be a name, such as an empty string or a list. None
+    selects the base terms."""
     name = str(plan) if type(plan) is int else plan
     return name if isinstance(name, str) and 0 < len(name) <= MAX_PLAN else None
 
@@ -53,7 +55,7 @@ class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag
     starts_on: date
     language: Annotated[str, Meta(max_length=35)]
     plan: _Plan = None
-    """None: the base of the terms."""
+    """The name of the subscription's plan. None means that the base terms apply."""
 
     def __post_init__(self) -> None:
         check_year(self.starts_on)
@@ -68,7 +70,10 @@ class SubscriptionStartedV2(SubscriptionStarted, frozen=True, tag=True, tag_fiel
 
 
 def start_event_type(term: Term) -> type[SubscriptionStarted]:
-    """The event that starts a subscription with this billing period: the new one only where it is needed."""
+    """Returns the event class that starts a subscription with the billing period `term`.
+
+    Earlier releases reject `SubscriptionStartedV2`, so it is used only for quarterly and half-yearly billing.
+    """
     return SubscriptionStartedV2 if term in V2_TERMS else SubscriptionStarted
 
 
@@ -80,7 +85,8 @@ class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
     deployment: Deployment | UnsetType | None = UNSET
     targets: Targets | UnsetType | None = UNSET
     plan: _Plan | UnsetType = UNSET
-    """Unlike the other fields, None is a change: back to the base of the terms."""
+    """The new plan. None moves the subscription back to the base terms, whereas None in the other fields
+    means no change."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on)
@@ -91,7 +97,8 @@ class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
 
 
 class SubscriptionCancelled(Struct, frozen=True, tag=True, tag_field="type"):
-    """The service window ends at `ends_on` 00:00 local, exclusive; null withdraws the cancellation."""
+    """The subscription ends at 00:00 local time on `ends_on`, so that date is not included. If `ends_on` is
+    null, the event withdraws an earlier cancellation."""
 
     account: Id
     subscription: Id

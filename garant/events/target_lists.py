@@ -1,6 +1,6 @@
-"""The lists of targets in `TargetsObserved`, each decoded once.
+"""A cache that decodes each distinct list of targets in `TargetsObserved` events only once.
 
-They are most of the bytes of a journal, and the same few come again every hour.
+These lists make up most of the bytes of a journal, and the same few lists are repeated every hour.
 """
 
 from __future__ import annotations
@@ -12,9 +12,10 @@ import msgspec
 from garant.events import TargetsObserved
 
 MAX_LISTS, MAX_LIST_BYTES = 256, 65_536
-"""How many lists are remembered at most, and how long each may be."""
+"""The maximum number of lists in the cache, and the maximum size of one list in bytes."""
 _MAX_REST = 450
-"""So few bytes around a list cannot hold objects that are nested too deep."""
+"""The maximum number of bytes that a record may have outside its list of targets. So few bytes cannot be
+nested too deeply for a decoder, so the depth check can be skipped."""
 _BEFORE_LIST = b'{"type":"TargetsObserved","targets":'
 _KEY_BYTES = 100
 
@@ -22,21 +23,24 @@ _decoder = msgspec.json.Decoder(get_type_hints(TargetsObserved, include_extras=T
 
 
 class TargetList(msgspec.Struct, frozen=True):
-    """A valid list of targets as compact JSON without the brackets, and decoded."""
+    """A cached list of targets. `names` is its compact JSON without the brackets, and `targets` is the
+    decoded list."""
 
     names: bytes
     targets: tuple[str, ...]
 
 
 _lists: dict[tuple[int, bytes], TargetList] = {}
-"""By their length and beginning: hashing all bytes takes much longer than comparing them."""
+"""The cached lists, keyed by their length and their first bytes. Hashing a whole list would take much longer
+than comparing it with the cached list."""
 
 
 def cut_targets(record: bytes) -> tuple[bytes, TargetList] | None:
-    """Returns a record with its list of targets emptied, and that list. None if it has no plain, valid one.
+    """Cuts the list of targets out of a record. Returns the record with an empty list, and the decoded list.
 
-    What is left has no brackets but those of the list. So if it decodes as an entry with a `TargetsObserved`,
-    the list can only have been that event's `targets`. In any other case, decode the whole record instead.
+    Returns None if the record has no valid list in compact JSON. If the returned record decodes as an entry
+    with a `TargetsObserved` event, the list is that event's `targets`. Otherwise the caller must decode the
+    original record.
     """
     before, _, rest = record.partition(b"[")
     names, _, after = rest.rpartition(b"]")
@@ -55,7 +59,7 @@ def cut_targets(record: bytes) -> tuple[bytes, TargetList] | None:
 
 
 def paste_targets(record: bytes, targets: TargetList) -> bytes:
-    """Returns a record with `targets` in the place of its last empty list."""
+    """Reverses `cut_targets`: returns `record` with `targets` inserted into its last empty list."""
     before, _, after = record.rpartition(b"[]")
     return b"".join((before, b"[", targets.names, b"]", after))
 

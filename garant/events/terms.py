@@ -1,4 +1,4 @@
-"""New terms of service; published by operators."""
+"""The events by which operators publish a new version of the terms of service."""
 
 from __future__ import annotations
 
@@ -28,14 +28,16 @@ else:
 
 
 class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
-    """Terms with every section, for one plan, in Europe/Zurich."""
+    """Publishes a version of the terms in the original format. In this format every section is required,
+    there are no plans, and the time zone is Europe/Zurich."""
 
     version: Id
     effective_on: date
     major: bool
     terms: _DecodedAsV1
     built_in_applied: _TrueUnlessFalse = True
-    """Whether the built-in terms were the vendor's before these. Only the first accepted terms decide it."""
+    """Whether the vendor had promised Garant's built-in terms before these terms. Garant reads this field
+    only from the first terms that it accepts."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
@@ -47,8 +49,8 @@ class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_fiel
 
 
 class TermsPublishedV2(TermsPublished, frozen=True, tag=True, tag_field="type"):
-    """Terms that use another time zone, plans, or any other field that `TermsPublished` does not have. An
-    unknown field makes them invalid."""
+    """Publishes terms that `TermsPublished` cannot hold, such as terms with plans or another time zone. An
+    unknown field in the terms makes the event invalid."""
 
     terms: _DecodedAsV2
 
@@ -60,8 +62,12 @@ class TermsPublishedV2(TermsPublished, frozen=True, tag=True, tag_field="type"):
 
 
 class TermsPublishedV3(TermsPublishedV2, frozen=True, tag=True, tag_field="type"):
-    """Terms with caps, late credits, or any other field that `TermsPublishedV2` does not have. `form` says
-    which fields they may use, so that later ones need no other event."""
+    """Publishes terms that `TermsPublishedV2` cannot hold, such as terms with caps or credits for late
+    responses.
+
+    `form` is the version of the terms' schema. A future field needs only a higher `form`, not a new event
+    type.
+    """
 
     terms: _DecodedByForm
     form: Annotated[int, Meta(ge=3)] = 3
@@ -82,7 +88,7 @@ AnyTermsPublished = TermsPublished | TermsPublishedV2 | TermsPublishedV3
 def terms_event(
     version: str, effective_on: date, major: bool, terms: Terms, built_in_applied: bool = True
 ) -> TermsPublished:
-    """The event that publishes `terms`, of the earliest type that can hold them."""
+    """Returns the event that publishes `terms`, using the oldest event type that can hold them."""
     if (form := first_form(terms)) > 2:
         return TermsPublishedV3(version, effective_on, major, terms, built_in_applied, form)
     fits = terms.zone == BUILT_IN.zone and _as_v1(terms) == msgspec.to_builtins(terms)
@@ -92,7 +98,8 @@ def terms_event(
 
 
 def _as_v1(terms: Terms) -> object:
-    """What a reader of `TermsPublished` keeps of `terms`; None where it refuses them."""
+    """Returns the fields of `terms` that remain after decoding them as `TermsV1`, or None if they are invalid
+    in that format."""
     try:
         return msgspec.to_builtins(msgspec.convert(msgspec.to_builtins(terms), TermsV1))
     except msgspec.ValidationError:

@@ -1,7 +1,8 @@
-"""The terms as each release decoded them, derived from the model and its `Since` marks.
+"""Derives each earlier schema version ("form") of the terms from `garant.terms` and its `Since` annotations.
 
-What a form accepts, and the reason that it gives for the rest, are part of every history's bytes. So a field
-that came later is unknown to an earlier form for ever. Form 1 ignores unknown fields: see `terms_v1.py`.
+A replay must accept and reject the same terms as the original run, with the same error messages. A released
+form therefore never changes, and keeps rejecting fields that were added later. Form 1 ignores unknown fields,
+and is defined separately in `terms_v1.py`.
 """
 
 from __future__ import annotations
@@ -18,11 +19,12 @@ from garant.terms import Since, Terms
 from garant.unicode14 import escape_unprintable
 
 LATEST_FORM = 4
-"""The highest number in a `Since` of the model."""
+"""The current schema version of the terms. It equals the highest `Since` number in `garant.terms`."""
 
 
 def in_form(annotation: Any, form: int) -> Any:
-    """A type of the model as `form` has it."""
+    """Returns a type from `garant.terms` as it was in the schema version `form`, without the fields and
+    values that were added later."""
     if form == LATEST_FORM:
         return annotation
     if isinstance(annotation, type) and issubclass(annotation, Struct):
@@ -63,7 +65,8 @@ def _struct_in_form(struct: type[Struct], form: int) -> type[Struct]:
 
 
 def to_model(value: Any) -> Any:
-    """What was decoded in any form, in the classes of the model."""
+    """Converts a value that was decoded with an earlier schema version to the current classes of
+    `garant.terms`."""
     if isinstance(value, tuple):
         return tuple(map(to_model, value))
     if isinstance(value, dict):
@@ -72,7 +75,8 @@ def to_model(value: Any) -> Any:
 
 
 def read_terms(fields: object, form: int) -> Terms:
-    """The terms in decoded JSON. Raises ValueError for what `form` does not allow."""
+    """Converts decoded JSON to `Terms`. Raises ValueError if the JSON is invalid in the schema version
+    `form`."""
     try:
         terms: Terms = to_model(msgspec.convert(fields, in_form(Terms, form)))
     except msgspec.ValidationError as error:
@@ -85,7 +89,8 @@ def read_terms(fields: object, form: int) -> Terms:
 
 
 def first_form(terms: Terms) -> int:
-    """The first form from 2 on that can hold `terms`; 2 for invalid ones, which any form refuses."""
+    """Returns the lowest schema version, from 2 on, that can hold `terms`. Returns 2 if the terms are invalid
+    in every version."""
     fields = msgspec.to_builtins(terms)
     for form in range(2, LATEST_FORM + 1):
         try:

@@ -1,8 +1,9 @@
-"""The terms as `TermsPublished` has them: every section, no plans, and unknown fields ignored.
+"""The schema of the terms in `TermsPublished`: all sections are required, there are no plans, and unknown
+fields are ignored.
 
-Nothing here may change, not even a pattern: what it accepts, and the reason that it gives for the rest, are
-part of every history's bytes. The event turns these into `garant.terms.Terms`, which everything else
-reads.
+Do not change anything here, not even a regular expression. A replay must accept and reject the same terms as
+the original run, with the same error messages. `TermsPublished` converts these classes to
+`garant.terms.Terms`, which all other code uses.
 """
 
 from __future__ import annotations

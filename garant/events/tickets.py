@@ -1,4 +1,4 @@
-"""Support tickets and the work on them; published by support."""
+"""The events that the support service publishes about tickets and the work that is logged on them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from garant.events.fields import Id, Severity, Text, TicketKind
 from garant.time import Instant
 
 MAX_MINUTES = 100_000
-"""The most that one entry of work may have: ten weeks."""
+"""The maximum number of minutes in one work entry, which is about ten weeks."""
 Minutes = Annotated[int, Meta(le=MAX_MINUTES)]
 
 
