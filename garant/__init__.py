@@ -1,1 +1,1 @@
-"""What other programs import: `garant.events`, `garant.client` and `garant.replay`."""
+"""Garant's Python API for other programs: `garant.events`, `garant.client` and `garant.replay`."""

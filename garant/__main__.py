@@ -8,8 +8,12 @@ from pathlib import Path
 
 
 def main() -> None:
-    """Runs the command line. A folder with another program's `cli`, `services` or `shared` would hide
-    Garant's, so it is searched last here, and left out of the search path of child processes."""
+    """Runs the command line.
+
+    A folder on the search path may hold another program's package `cli`, `services` or `shared`, which would
+    shadow Garant's package of that name. Such a folder is moved to the end of `sys.path`, and is removed from
+    the `PYTHONPATH` of child processes.
+    """
     sys.path.sort(key=_hides_garant)
     os.environ["PYTHONSAFEPATH"] = "1"
     if inherited := os.environ.get("PYTHONPATH"):

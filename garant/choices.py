@@ -1,6 +1,7 @@
-"""The fixed sets of values that events, locales and HTTP contracts share.
+"""The fixed sets of values, such as languages and severities, that events, locales and HTTP APIs share.
 
-They stand apart so that a command can read a contract without loading msgspec or the locales.
+They have their own module so that a command can import an API's models without loading msgspec or the
+locales.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ Term = Literal["year", "half-year", "quarter", "month"]
 """A subscription's billing period."""
 TERM_MONTHS: dict[str, int] = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
 PeriodLength = Literal["month", "quarter", "year"]
-"""The calendar period in which uptime is judged."""
+"""The length of the calendar period for which uptime is compared with the promised percentage."""
 V2_TERMS = ("half-year", "quarter")
 """The billing periods that need the event `SubscriptionStartedV2`, which earlier releases reject."""
 COUNTS_WARNING = (
@@ -29,19 +30,22 @@ V2_TERMS_WARNING = (
 )
 AlertKind = Literal["target", "ticket", "budget", "outage"]
 CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
-"""What became of a credit:
+"""The status of a credit:
 
-- claimable: nothing is deducted until the customer asks for it.
-- expired: the same, but its last day is over.
-- held: beyond a daily limit or under review, so nothing is deducted until somebody releases it.
-- open: the next invoice deducts it, or takes it back.
-- deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
-- written-off: nothing is left, and some or all of it was forfeited.
+- claimable: nothing is deducted until the customer claims the credit.
+- expired: the customer had to claim the credit, and the last day for the claim has passed.
+- held: the credit exceeds a daily limit or is under review. Nothing is deducted until staff release it.
+- open: the next invoice deducts the credit, or charges back an amount that was deducted in excess.
+- deducted: invoices have deducted the whole credit, or staff have settled it by hand.
+- written-off: no amount remains open, and some or all of the credit was forfeited.
 """
 
 
 class Role(StrEnum):
-    """What a person does all day. Everybody with a role may read everything; an auditor does no more."""
+    """The role of a member of staff, which decides what that person may change.
+
+    Every role may read everything. An auditor may only read.
+    """
 
     SUPPORT = "support"
     BILLING = "billing"

@@ -10,7 +10,10 @@ T = TypeVar("T")
 
 
 def decoded_in_threads(struct: type[T]) -> type[T]:
-    """Has msgspec prepare the class now. It would do so at the first use, and crashes the process if another
-    thread decodes the class meanwhile. A class in a module's own `Decoder` is prepared already."""
+    """Makes msgspec build its decoding information for the class `struct` now, and returns the class.
+
+    By default msgspec builds that information at the first use, and the process crashes if another thread
+    decodes the same class at that moment. A class that has a module-level `Decoder` does not need this call.
+    """
     msgspec.json.Decoder(struct)
     return struct

@@ -1,4 +1,4 @@
-"""Email addresses: checks them, and writes the same address always in the same way."""
+"""Validates and normalises email addresses."""
 
 from __future__ import annotations
 
@@ -7,24 +7,25 @@ from urllib.parse import unquote
 
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
 _ENCODED_WORD = re.compile(r"=\?[^?]+\?[bBqQ]\?")
-"""Text in the encoding of headers (RFC 2047): a mail program may decode it to a line end and another
-header."""
+"""Matches an encoded word (RFC 2047). In an address it is dangerous, because a mail program may decode it to
+a line break followed by an injected header."""
 _LOCAL = re.compile(r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~.-]+")
 _LABEL = re.compile(r"(?!-)[a-z0-9_-]{1,63}(?<!-)")
 _MAX_LENGTH = 254
 
 
 class InvalidAddress(ValueError):
-    """The text is not one address that can receive email; the message says why, without the address."""
+    """The text is not a single valid email address. The message gives the reason, but does not quote the
+    text."""
 
 
 def normalize_address(text: str) -> str:
-    """Returns the address in `text` with its domain in lower case and ASCII (IDNA); the part before the @
-    stays.
+    """Returns the address in `text` with its domain in lower case and ASCII (IDNA). The part before the @ is
+    not changed.
 
-    Raises InvalidAddress where `text` is not exactly one address of at most 254 characters, holds control
-    characters (also percent-encoded) or encoded words (RFC 2047), or where its local part is quoted or not
-    ASCII, or its domain is an IP address.
+    Raises InvalidAddress unless `text` is exactly one address of at most 254 characters. Also invalid are
+    control characters (even if percent-encoded), encoded words (RFC 2047), a quoted or non-ASCII local part,
+    and an IP address in brackets as the domain.
     """
     text = text.strip(" ")
     if _CONTROL.search(unquote(unquote(text))) or _ENCODED_WORD.search(unquote(text)):
@@ -58,17 +59,20 @@ def domain_of(address: str) -> str:
 
 
 def mailbox_key(address: str) -> str:
-    """Returns the same text for all addresses of one mailbox. It is for counting, not for sending.
+    """Returns a key that is equal for all spellings of one mailbox. Use it for counting, never for sending.
 
-    Ignores letter case and what follows a +, as nearly all servers do, and dots, as Google does for all its
-    domains.
+    In the part before the @, the key ignores letter case and any suffix after a +, as nearly all servers do.
+    It also ignores dots, as Google does.
     """
     local, _, domain = address.rpartition("@")
     return f"{local.partition('+')[0].replace('.', '').lower()}@{domain}"
 
 
 def domains_aligned(a: str, b: str) -> bool:
-    """Whether two domains belong together (RFC 7489 relaxed, without a public suffix list): they are equal,
-    or one lies under the other and that one has at least two labels."""
+    """Whether two domains are equal, or one is a subdomain of the other.
+
+    The parent domain must have at least two labels, so "example.com" is not aligned with "com". This is the
+    relaxed alignment of DMARC (RFC 7489), without a public suffix list.
+    """
     long, short = sorted((a.lower().rstrip("."), b.lower().rstrip(".")), key=len, reverse=True)
     return bool(short) and (long == short or ("." in short and long.endswith("." + short)))

@@ -8,7 +8,8 @@ class OperatorError(RuntimeError):
 
 
 class InvalidRequest(ValueError):
-    """The request cannot be carried out; the message says why and what can. An HTTP API answers 422."""
+    """The request is invalid. The message gives the reason and says what to send instead. An HTTP API
+    responds with 422."""
 
 
 class Conflict(InvalidRequest):
@@ -16,8 +17,10 @@ class Conflict(InvalidRequest):
 
 
 class NotFound(LookupError):
-    """Nothing has this id; the message says where to look. An HTTP API answers 404."""
+    """No object has the requested id. The message says where to find valid ids. An HTTP API responds with
+    404."""
 
 
 class Unavailable(Exception):
-    """What a request needs is away for now; the message says what. An HTTP API answers 503."""
+    """A service or resource that the request needs is temporarily unavailable, and the message names it. An
+    HTTP API responds with 503."""

@@ -1,4 +1,4 @@
-"""Where an installation keeps its files."""
+"""Finds the folder in which an installation of Garant stores its files."""
 
 from __future__ import annotations
 

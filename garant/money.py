@@ -15,7 +15,8 @@ _WITHOUT_MINOR_UNIT = frozenset(
     "AFN ALL BIF CLP COP DJF GNF HUF IDR IQD IRR ISK JPY KMF KPW KRW "  # noqa: SIM905
     "LAK LBP MGA MMK PYG RWF SOS SYP UGX VND VUV XAF XOF XPF YER".split()
 )
-"""As in Unicode's CLDR. It is not read from Babel, so that no library update changes what customers pay."""
+"""The currencies that have no minor unit such as cents, according to Unicode's CLDR. The list is not read
+from Babel, so that a library update cannot change what customers pay."""
 _SMALL_UNITS = {
     10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
     100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
@@ -23,7 +24,8 @@ _SMALL_UNITS = {
     10_000: "IDR VND",
 }
 UNITS_PER_EURO = {one: units for units, codes in _SMALL_UNITS.items() for one in codes.split()}
-"""Currencies of which a euro buys at least so many units. These are orders of magnitude, not rates."""
+"""For each currency with a small unit, roughly how many of its units one euro buys, such as 100 for JPY. The
+values are rounded down to a power of ten, and are not exchange rates."""
 
 
 class Amount(int):
@@ -50,7 +52,7 @@ def format_amount(hundredths: int) -> str:
 
 
 def format_exact(hundredths: Fraction) -> str:
-    """Writes an amount that is not rounded, in whole units and lowest terms: "240/73", "12"."""
+    """Formats an unrounded amount as a reduced fraction of whole currency units, such as "240/73" or "12"."""
     numerator, denominator = hundredths.as_integer_ratio()
     common = gcd(numerator, 100)
     numerator, denominator = numerator // common, denominator * 100 // common
@@ -63,8 +65,10 @@ def has_minor_unit(currency: str) -> bool:
 
 
 def round_half_up(exact: Fraction) -> Amount:
-    """Rounds hundredths to whole ones. Halves are rounded away from zero, so that a credit and its correction
-    are the same amount."""
+    """Rounds an exact number of hundredths to a whole number of hundredths.
+
+    Halves are rounded away from zero, so that a credit and its reversal differ only in their sign.
+    """
     numerator, denominator = exact.as_integer_ratio()
     whole = (2 * abs(numerator) + denominator) // (2 * denominator)
     return Amount(-whole if numerator < 0 else whole)

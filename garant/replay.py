@@ -16,7 +16,7 @@ from garant.events.codec import decode_emitted_event
 
 
 class ReplayFailed(OperatorError):
-    """The history could not be replayed to its end. The message is the command's own."""
+    """The history could not be replayed to its end. The message is the error that `garant replay` printed."""
 
 
 class Replay(NamedTuple):
@@ -25,7 +25,7 @@ class Replay(NamedTuple):
     lines: list[bytes]
     """The JSON of each event, byte for byte as the SLA service publishes it."""
     digests: dict[int, str]
-    """The digest of each journal partition, in hexadecimal. A file is partition 0."""
+    """The digest of each journal partition, in hexadecimal. A replay file counts as partition 0."""
 
     def events(self) -> list[EmittedEvent]:
         return [decode_emitted_event(line) for line in self.lines]
@@ -37,7 +37,8 @@ def replay_file(file: str | os.PathLike[str]) -> Replay:
 
 
 def replay_journal(archive: str | os.PathLike[str] | None = None) -> Replay:
-    """Replays the journal in an archive, or else the one on the installation's Kafka. Raises ReplayFailed."""
+    """Replays the journal that is stored in `archive`. Without an archive, replays the journal on the
+    installation's Kafka. Raises ReplayFailed."""
     return _run("--kafka" if archive is None else f"--archive={os.fspath(archive)}")
 
 

@@ -17,7 +17,7 @@ DAY = 24 * HOUR
 """24 hours in ms. A local date may be shorter or longer: see `shared.calendar`."""
 
 FIRST_YEAR, LAST_YEAR = 1970, 2099
-"""A date outside of these years is a typing error."""
+"""The range of years that Garant accepts. A date outside this range is rejected as a typing error."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _EPOCH_ORDINAL = _EPOCH.toordinal()
@@ -33,16 +33,16 @@ _LAST = (datetime(LAST_YEAR + 1, 1, 1, tzinfo=UTC).toordinal() - _EPOCH_ORDINAL)
 
 
 def plausible_instant(ms: int) -> Instant:
-    """The instant `ms`, or the nearest one in the years that can be written: clients may put any time on a
-    record."""
+    """Clamps `ms` to the years that Garant accepts (1970 to 2099), because a Kafka client may put any
+    timestamp on a record."""
     return Instant(min(max(ms, 0), _LAST))
 
 
 def parse_instant(text: str) -> Instant:
-    """Parses an instant.
+    """Parses an instant of the form `YYYY-MM-DDTHH:MM:SS[.mmm]Z`.
 
-    Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
-    other bytes, and for an implausible year.
+    Raises ValueError for a year outside 1970 to 2099, and for any other form. Other forms are rejected
+    because formatting the instant again would not give the same bytes.
     """
     try:  # every event has instants, so the usual form is looked up in parts
         return Instant(_hour_start(text[:14]) + _SECOND_OF[text[14:20]] + _MILLISECOND_OF[text[20:]])
@@ -74,10 +74,11 @@ _FIELDS = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)\.(?:(\d{3}|\d\
 
 
 def _read_fields(text: str) -> tuple[date, int]:
-    """The date of an instant and its time of day (ms). Raises ValueError.
+    """Returns the date of an instant and its time of day in ms. Raises ValueError if `text` is invalid.
 
-    Histories record what `datetime.fromisoformat` of Python 3.11 accepted, and its words for the rest. Other
-    Pythons differ in both, so they are spelled out here, even the offset in the place of the decimals.
+    This function imitates `datetime.fromisoformat` of Python 3.11, including its error messages and its
+    acceptance of a UTC offset in place of the decimals. Other Python versions behave differently, but a
+    replay must accept and reject exactly the same events as the original run, with the same reasons.
     """
     if (found := _FIELDS.fullmatch(text)) is None:
         raise ValueError(f"Invalid isoformat string: {text[:23]!r}")
@@ -103,7 +104,7 @@ def _read_fields(text: str) -> tuple[date, int]:
 
 _SIXTY = [f"{number:02d}" for number in range(60)]
 _SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
-"""The seconds of an hour, as they are written."""
+"""A lookup table with the text "MM:SS." for each of the 3,600 seconds of an hour."""
 _MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
 _SECOND_OF = {text: number * SECOND for number, text in enumerate(_SECOND_TEXTS)}
 _MILLISECOND_OF = {text: number for number, text in enumerate(_MILLISECOND_TEXTS)}
@@ -116,7 +117,8 @@ def format_instant(ms: int) -> str:
 
 @lru_cache(maxsize=16_384)  # more than the thirteen months of a status page
 def _hour_text(number: int) -> str:
-    """The text of an hour (counted since the epoch), up to the colon before the minutes."""
+    """Formats the hour with this `number` since the epoch as the start of an instant, such as
+    "2026-11-01T08:"."""
     days, hour = divmod(number, DAY // HOUR)
     day = datetime.fromordinal(_EPOCH_ORDINAL + days)
     return f"{day.year:04d}-{day.month:02d}-{day.day:02d}T{hour:02d}:"

@@ -1,7 +1,8 @@
-"""The characters that Unicode 14 can print, which is the Unicode of Python 3.11.
+"""Quotes text as Python 3.11 does, on any Python version. Python 3.11 uses Unicode 14.
 
-The reason for a rejection is part of a history's bytes, and may quote any text. `repr` escapes the characters
-that its Python does not know, so each Python would quote the newest ones differently.
+The reason for rejecting an event may quote any text, and a replay must reproduce that reason byte for byte.
+Plain `repr` cannot do so: it escapes the characters that are unassigned in its Unicode version, and each
+Python has another version.
 """
 
 from __future__ import annotations
@@ -43,20 +44,21 @@ _RUNS = """
 56 8 10 6 40 8 30 2 2 78 340 12 14 2 5 3 5 3 7 9 29 3 11 5 6 10 10 6 8 8 7 9 147 1 55 37 10 1030 42720 32 4153
 7 222 2 5762 14 7473 3103 542 1506 4939 716213 240
 """
-"""From U+0000 on, the lengths of the runs of code points that cannot be printed and that can, in turn."""
+"""The printable code points of Unicode 14, run-length encoded. The numbers are the lengths of alternating
+unprintable and printable ranges, beginning with the unprintable range at U+0000."""
 _BOUNDS = tuple(accumulate(map(int, _RUNS.split())))
 
 
 def is_printable(character: str) -> bool:
-    """What `str.isprintable` answers on Python 3.11."""
+    """Returns the result that `str.isprintable` has for this character on Python 3.11."""
     return bisect_right(_BOUNDS, ord(character)) % 2 == 1
 
 
 def escape_unprintable(text: str) -> str:
-    """Turns what `repr` has written on any Python into what it writes on Python 3.11."""
+    """Converts the output of `repr` on any Python version to the output that `repr` has on Python 3.11."""
     return "".join(one if is_printable(one) else ascii(one)[1:-1] for one in text)
 
 
 def quote(text: str) -> str:
-    """What `repr` returns on Python 3.11."""
+    """Returns `repr(text)` as Python 3.11 would write it."""
     return escape_unprintable(repr(text))
