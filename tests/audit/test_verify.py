@@ -95,7 +95,7 @@ def test_the_program_on_the_page_about_the_digest_proves_the_same(
     topics: KafkaSettings, publish: Publish, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """It uses no code of the projections. An event that was changed ends it."""
-    (program,) = re.findall(r"```python\n(.*?)```", (DOCS / "reference" / "digest.md").read_text(), re.S)
+    (program,) = re.findall(r"```python\n(.*?)```", (DOCS / "reference/replay-file.md").read_text(), re.S)
     del topics  # it reads the environment
     publish_all(publish)
     exec(program, {})  # noqa: S102 - as readers of the page run it

@@ -37,7 +37,8 @@ def section(page: Path, title: str) -> str:
 
 @pytest.mark.parametrize("record", RECORDS, ids=lambda record: record.__name__)
 def test_each_event_is_documented_with_its_fields_in_their_order(record: type[Any]) -> None:
-    documented = re.findall(r"^\| `(\w+)`", section(REFERENCE / "events.md", record.__name__), re.M)
+    listed = re.findall(r"^Fields: (.*)", section(REFERENCE / "events.md", record.__name__), re.M)
+    documented = re.findall(r"`(\w+)`", "".join(listed))
     assert documented == list(record.__struct_encode_fields__)
 
 
@@ -90,8 +91,8 @@ def test_every_setting_is_documented_with_its_default() -> None:
 
 
 def test_each_kind_of_difference_is_documented_in_the_same_order() -> None:
-    documented = re.findall(r"^\| `([a-z-]+)` \|", (REFERENCE / "verify.md").read_text(), re.M)
-    assert documented == list(WHAT_TO_DO)
+    listed = re.findall(r"^- (.*?): ", section(ROOT / "docs/how-to/verify.md", "Kinds of difference"), re.M)
+    assert re.findall(r"`([a-z-]+)`", "".join(listed)) == list(WHAT_TO_DO)
 
 
 def example() -> tuple[list[bytes], list[bytes]]:
@@ -110,7 +111,7 @@ def test_the_digest_is_what_the_page_says() -> None:
     """Computed with hashlib as the page describes it, without the projections."""
     history, emitted = example()
     digest, left = sha256(b"").digest(), list(emitted)
-    assert digest.hex() in (REFERENCE / "digest.md").read_text()
+    assert digest.hex() in (REFERENCE / "replay-file.md").read_text()
     for offset, line in enumerate(history):
         read = json.loads(line)
         entry = {"recorded_at": read["recorded_at"], "source": None, "event": read["event"]}
