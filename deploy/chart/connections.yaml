@@ -1,5 +1,5 @@
-# Every connection that Garant's pods make or accept, and nothing else. The network policies and a table in
-# docs/reference/chart.md are made from this, and the tests on a cluster try every pair of pods from both sides.
+# Every connection that Garant's pods make or accept, and nothing else. The network policies
+# are made from this file, and the tests on a cluster try every pair of pods from both sides.
 #
 # `from` and `to` are components, or something outside: dns, kafka, database, mail, otlp, webhooks, targets, bucket,
 # identityProvider, gateway, monitoring. In a trial kafka, database and mail are the components trial-kafka, trial-postgres and trial-mail.

@@ -30,7 +30,6 @@ from services.status.settings import StatusSettings
 from services.status.site.config import parse as parse_page
 from services.support.settings import SupportSettings
 from shared.settings import HomeSettings, KafkaSettings
-from tests.chart.reference import PAGE, leaves, page
 from tests.chart.rendering import CHART, EVERY_VALUES, ROOT, component, named, pods, render, run
 
 SETTINGS: dict[str, type[BaseSettings]] = {
@@ -159,9 +158,10 @@ def differences(whole: Any, part: Any, values: Any, path: str = "") -> list[str]
     return [one for one in found if not one.endswith(".limits.cpu")]
 
 
-def test_the_reference_is_the_chart_s() -> None:
-    assert PAGE.read_text() == page()
-    assert len(list(leaves(yaml.safe_load((CHART / "values.yaml").read_text())))) > 100
+def test_the_reference_s_example_is_a_connection_of_the_chart() -> None:
+    page = (ROOT / "docs" / "reference" / "chart.md").read_text()
+    (example,) = [line.strip() for line in page.splitlines() if line.startswith("    - {from:")]
+    assert example in (CHART / "connections.yaml").read_text()
 
 
 def test_the_trial_s_files_are_what_its_services_read(tmp_path: Path) -> None:

@@ -93,5 +93,5 @@ def test_a_file_that_is_not_there_is_one_line(
     assert line.startswith(f"error: {missing}: No such file")
 
 
-def test_the_reference_has_every_command() -> None:
+def test_the_reference_has_every_top_level_command() -> None:
     assert PAGE.read_text() == reference(), "run `python -m tests.commands.reference`, and commit the page"

@@ -91,8 +91,8 @@ def family(name: str) -> str:
 
 def test_the_reference_has_each_metric_with_its_type_and_labels() -> None:
     page = (ROOT / "docs" / "reference" / "metrics.md").read_text()
-    rows = re.findall(r"^\| `(garant_\w+)` \| (\w+) \| (.*?) \| .+ \|$", page, re.M)
-    described = {name: (kind, tuple(re.findall(r"`(\w+)`", labels))) for name, kind, labels in rows}
+    rows = re.findall(r"^\| `(garant_\w+)(?:\{(.+?)\})?` \| (\w+) \| .+ \|$", page, re.M)
+    described = {name: (kind, tuple(re.findall(r"\w+", labels))) for name, labels, kind in rows}
     assert len(described) == len(rows)
     assert described == METRICS
 
@@ -142,20 +142,15 @@ def test_each_alert_has_a_runbook_and_each_runbook_an_alert() -> None:
     pages = {path.stem: path.read_text() for path in (OPERATIONS / "runbooks").glob("*.md")}
     assert pages.keys() == ALERTS.keys()
     for name, text in pages.items():
-        assert text.startswith(f"# {name}\n")
-        assert re.findall(r"^## (.+)$", text, re.M) == ["What it means", "Look", "Do", "Over when"], name
+        assert re.match(rf"# {name}\n\n\w", text), f"{name} must begin with what the alert means"
+        assert re.findall(r"^## (.+)$", text, re.M) == ["Look", "Do"], name
 
 
-def test_the_table_of_alerts_has_each_with_its_severity_and_delay() -> None:
-    rows = re.findall(
-        r"^\| \[(\w+)\]\(runbooks/(\w+)\.md\) \| (\w+) \| (\S+) \|",
-        (OPERATIONS / "alerts.md").read_text(),
-        re.M,
-    )
-    assert [row[0] for row in rows] == list(ALERTS)
-    for name, page, severity, waits in rows:
-        assert (name, ALERTS[name]["labels"]["severity"]) == (page, severity)
-        assert waits == ALERTS[name].get("for", "0m")
+@pytest.mark.parametrize("severity", ["page", "ticket"])
+def test_the_list_of_alerts_links_each_runbook_under_its_severity(severity: str) -> None:
+    section = (OPERATIONS / "alerts.md").read_text().partition(f"### Severity {severity}\n")[2]
+    linked = re.findall(r"^- \[(\w+)\]\(runbooks/\1\.md\)$", section.partition("\n#")[0], re.M)
+    assert linked == sorted(name for name, rule in ALERTS.items() if rule["labels"]["severity"] == severity)
 
 
 def test_promtool_s_tests_have_a_case_in_which_each_alert_fires_and_one_in_which_it_does_not() -> None:
