@@ -39,7 +39,8 @@ ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated"]
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 RESTORED = "restored/"
-"""The prefix of the keys that a restore makes up for settlements and releases whose original key is lost."""
+"""The prefix of the idempotency keys that a database restore generates when it recreates a settlement or a
+release whose original key is lost."""
 OFFSET_NOTE = "offset against other credits of the subscription"
 """The `note` of the settlements that offset a negative credit against another credit of the same
 subscription."""
@@ -75,8 +76,11 @@ class LedgerEntry(Struct, frozen=True):
     claim_until: date | None = None
     forfeits: bool = False
     claimed: bool = False
-    """Whether the customer has claimed the credit by now. The three fields above are the conditions that the
-    terms put on this revision."""
+    """Whether this revision needs a claim and the customer has claimed the credit by now.
+
+    The terms set `needs_claim`, `claim_until` (the last date for the claim) and `forfeits` (whether unused
+    credit is lost when the subscription ends) for each revision.
+    """
     review: ReviewReason | None = None
     """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
 
@@ -106,8 +110,8 @@ class CreditBalance(Struct, frozen=True):
     used: Amount = Amount(0)
     """The amount that valid invoices have deducted, minus the amount that they have taken back."""
     settled: Amount = Amount(0)
-    """The amount that was settled without an invoice from Garant. It is positive for a payout, and negative
-    where a debt of the customer was waived."""
+    """The amount that was settled without an invoice from Garant. It is positive if staff paid the credit out
+    or another billing system deducted it, and negative if a debt of the customer was waived."""
     held_amount: Amount = Amount(0)
     """The sum of the credit's revisions that a daily limit holds. It is zero or negative if later revisions
     have cancelled the increase that exceeded the limit."""
@@ -144,8 +148,8 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def was_automatic(self) -> bool:
-        """Whether any revision needed no claim. If so, the credit may have been approved although the
-        customer never claimed it."""
+        """Whether at least one revision of the credit was granted without requiring a claim. Such a credit
+        may already have been approved for deduction, although the customer never claimed it."""
         return not all(one.needs_claim for one in self.conditions)
 
     @property
@@ -234,13 +238,13 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
 
 
 def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
-    """Returns the balance with the conditions of the revision `entry` (claim, deadline, forfeiture) merged
-    in.
+    """Returns the balance updated with the conditions of the revision `entry`: whether the credit must be
+    claimed, by when, and whether it is forfeited when the subscription ends.
 
-    For each condition, the first and the last revision are compared, and the value that is better for the
-    customer applies. A backdated change of plan therefore cannot worsen the conditions that a credit was
-    granted with, and can be undone. If a credit fell to zero and was granted again, the new grant counts as
-    its first revision.
+    For each condition, the credit's first and last revisions are compared, and the value that is better for
+    the customer applies. A backdated change of plan therefore cannot worsen the conditions that a credit was
+    granted with. Revisions in between are ignored, so that a mistaken change of plan can be undone. If a
+    credit fell to zero and was granted again, the new grant counts as its first revision.
     """
     added = _Conditions(
         entry.revision or 0, entry.amount == entry.total, entry.needs_claim, entry.claim_until, entry.forfeits
@@ -335,7 +339,8 @@ def _unsettled(balance: CreditBalance, reason: UnsettledReason, amount: int) -> 
 
 
 def _spread(balances: Sequence[CreditBalance], net: int, reason: UnsettledReason) -> list[UnsettledCredit]:
-    """Divides `net` among the credits, beginning with the one that was booked last."""
+    """Divides the amount `net` (hundredths) among the credits in `balances`, and returns each part as an
+    `UnsettledCredit`. The credit that was booked last is filled first, up to its open amount."""
     sign = 1 if net > 0 else -1
     left = abs(net)
     parts: list[UnsettledCredit] = []

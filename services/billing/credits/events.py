@@ -26,14 +26,16 @@ from shared.clock import Clock
 
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
-    """Publishes `CreditApproved` if the amount that invoices may deduct of a credit has changed.
+    """Publishes `CreditApproved` if the credit's deductible amount has changed. The caller must hold the lock
+    of the subscription.
 
-    While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because under
-    a cap another credit may be approved in its place. If an approved credit comes to need a claim, its
-    approved amount falls to the amount that was deducted already.
+    While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because it
+    can free room under a cap for another credit, and the approved credits would then exceed the cap. If a new
+    revision makes an approved credit require a claim, the approved amount falls to the amount that was
+    deducted already.
 
-    After a restore, the database books revisions again that were approved earlier, and these publish nothing.
-    The caller must hold the lock of the subscription.
+    After a database restore, billing books some revisions a second time. Nothing is published for a revision
+    that was approved before the restore.
     """
     publish_all_approved(connection, [balance], clock)
 

@@ -259,8 +259,9 @@ def book_credits(
 
 
 def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> None:
-    """Accepts a restated credit that waits in quarantine: books one more revision, which brings the ledger to
-    the restated total. The daily limits do not apply to that revision.
+    """Accepts the new total of a restated credit, which is a credit that changed rules have recalculated. The
+    function takes the credit out of quarantine, and books one more revision that brings the ledger to the new
+    total. The daily limits do not apply to that revision.
 
     Raises NotFound for an unknown `id`, and InvalidRequest if the credit is in quarantine for another reason.
     Raises Conflict if a later total is in quarantine, or if the credit contradicts the ledger in more than
@@ -359,8 +360,12 @@ def reverse_write_offs(connection: Connection, subscription: str, now: Instant) 
 
 
 def _is_same_revision(credit: Credit, record: str) -> bool:
-    """Whether `credit` equals the booked `record`, ignoring the digest and index in its journal position.
-    After a change of the rules, an unchanged revision can arrive again with a different digest."""
+    """Whether `credit` is the same revision as the booked Kafka `record`.
+
+    The comparison ignores `journal.digest` and `journal.index`, which depend on other events. After the SLA
+    service's rules have changed, an unchanged revision can arrive again with different values in these two
+    fields.
+    """
     return encode_without_digest(decode_credit(record.encode())) == encode_without_digest(credit)
 
 

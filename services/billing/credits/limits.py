@@ -14,10 +14,11 @@ from msgspec import Struct
 from garant.money import UNITS_PER_EURO, Amount, parse_amount
 
 HoldReason = Literal["account-day", "day", "held-credit"]
-"""Why a revision is held:
+"""Why a credit revision is put on hold:
 
-- account-day, day: it would exceed the limit of the account, or that of all accounts.
-- held-credit: an earlier revision of the same credit is held.
+- account-day: the revision would exceed the daily limit of its account.
+- day: the revision would exceed the daily limit of all accounts together.
+- held-credit: an earlier revision of the same credit is on hold.
 """
 NO_LIMIT = "none"
 
@@ -43,11 +44,11 @@ class CreditLimits(Struct, frozen=True):
 
 
 class GrantedToday(Struct, frozen=True):
-    """The amounts that were granted without approval on one day, in hundredths of one currency.
+    """The totals of the credits that were granted without approval on one day, in hundredths of one currency.
 
-    `account` is the account's net total, so a lowered credit reduces it. `all_accounts` adds up only the
-    accounts whose net total is positive, so lowering one account's credits leaves no extra room for other
-    accounts.
+    `account` is the total of one account, and falls when one of the account's credits is lowered.
+    `all_accounts` is the sum over all accounts, in which an account with a negative total counts as 0. A
+    large reduction for one account therefore does not let other accounts exceed the daily limit.
     """
 
     account: Amount = Amount(0)

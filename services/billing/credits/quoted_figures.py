@@ -23,12 +23,12 @@ from shared.terms.credit_periods import credit_day, period_dates, period_length
 def read_quoted_credits(
     connection: Connection, credits: Collection[str], zone: str
 ) -> dict[str, dict[str, Any]]:
-    """Returns the last revision of each credit, like `read_last_revisions`, but with the current uptime of
-    the credit's period.
+    """Returns the last revision of each credit, with its uptime and downtime figures updated for printing.
 
-    An outage credit's `down_ms` may be outdated, and no event has the outage's current length. Once the
-    outage's month is closed, `down_ms` is therefore removed unless it equals the month's total downtime.
-    Before the month is closed, the revision gets a field `as_of` with the date on which it was booked.
+    An uptime credit gets the current uptime of its period. An outage credit's length (`down_ms`) may be
+    outdated, and no event has the current length. If the outage's month is closed, `down_ms` is therefore
+    removed unless it equals the month's total downtime. If the month is still open, a field `as_of` is added
+    with the date on which the revision was booked.
     """
     records, c, entry = read_last_revisions(connection, credits), closed_months.c, ledger_entries.c
     for name, credit in records.items():

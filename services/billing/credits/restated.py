@@ -27,8 +27,11 @@ RESTATED = "the rules have changed"
 
 
 def find_restated(connection: Connection, credits: Sequence[Credit]) -> dict[str, int]:
-    """Returns the journal offset up to which each credit was last restated, by credit id. Credits that were
-    never restated are left out."""
+    """Returns the journal offset of each credit's latest restatement (a recalculation after the rules
+    changed), by credit id.
+
+    The restatement includes all revisions up to that offset. Credits that were never restated are left out.
+    """
     c = quarantine.c
     query = select(c.record).where(c.revision == 0, c.credit.in_({one.credit for one in credits}))
     found = (decode_credit(record.encode()) for record in connection.scalars(query.order_by(c.id)))

@@ -177,8 +177,12 @@ def _credit_lines(
 
 
 def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
-    """Returns the subscription's open price changes, by the first date of their billing period in ISO format.
-    That key equals the `period` of the credit that `price_credit` makes of a price change."""
+    """Returns the subscription's open price changes, keyed by the first date of their billing period, like
+    "2026-11-01".
+
+    A credit that represents a price change (see `price_credit`) has the same date as its `period`, so the
+    caller can look up the price change for such a credit.
+    """
     changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
     return {one.term_start.isoformat(): one for one in changes}
 

@@ -46,9 +46,10 @@ class PriceChange(Struct, frozen=True):
     """The amount that is still to be settled because the price changed within an invoiced billing period. The
     customer owes a positive `amount`, and is refunded a negative `amount`.
 
-    The changed price applies from `first_day` to `end` (exclusive). If the billing period's invoice
-    `is_void`, the amount reverses the earlier settlements for that period. `by_rate` has the weights by which
-    the amount is divided among VAT rates, as far as the issued invoices show those rates.
+    The changed price applies from `first_day` to `end` (exclusive). `is_void` means that the billing period's
+    invoice was voided; `amount` then reverses what was charged or refunded for earlier price changes in that
+    period. `by_rate` has pairs of (VAT rate, weight), by which `amount` is divided among the rates that the
+    period's days were charged at. It is empty if the invoices do not show those rates.
     """
 
     term_start: date
@@ -204,8 +205,9 @@ def _credit_line(
 def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise: date) -> str | None:
     """Returns the VAT rate for a credit's line on an invoice.
 
-    An outage credit gets the rate of the day on which the outage began. A credit for a month, quarter or year
-    gets the rate that applied on most of its days. Any other credit gets the rate on the date `otherwise`.
+    An outage credit gets the rate of the day on which the outage began, and a credit for a late response gets
+    the rate of the deadline's day. A credit for a month, quarter or year gets the rate that applied on most
+    of the period's days. If `period` has none of these forms, the rate on the date `otherwise` applies.
     """
     if (dates := period_dates(period)) is None:
         return rate_on(vat_rates, credit_day(period, zone) or otherwise)
@@ -221,9 +223,12 @@ def _add_part(
     is_allowed: Callable[[int], bool],
     later: Sequence[InvoiceLine] = (),
 ) -> int:
-    """Appends as much of `line` to `lines` as `is_allowed` accepts, and returns the appended amount.
-    `is_allowed` is called with the total, including VAT, that the invoice would have with that amount and the
-    `later` lines."""
+    """Appends `line` to `lines`, with its amount reduced as far as needed to keep the invoice's total
+    acceptable. Returns the amount that was appended.
+
+    `is_allowed` decides whether a total is acceptable. It is called with the total, including VAT, of
+    `lines`, the reduced `line` and the `later` lines.
+    """
     sign = -1 if line.amount < 0 else 1
 
     def is_too_much(part: int) -> bool:

@@ -14,8 +14,12 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)
-"""The SQL condition that an import hold is still undecided: the subscription has no row in `invoice_starts`.
-A restore that holds the subscription adds such a row too, and thereby replaces the import hold."""
+"""The SQL condition that staff have not yet decided whether to invoice the billing periods from before a
+subscription's import.
+
+The decision adds a row to `invoice_starts`. A restore that suspends the subscription's invoicing also adds
+such a row, so the restore's hold replaces the import's hold.
+"""
 _hold, _issued = import_holds.c, invoices.c
 _LAST_INVOICED = select(func.max(_issued.term_start)).where(
     _issued.subscription == _hold.subscription,

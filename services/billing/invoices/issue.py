@@ -332,8 +332,12 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
 
 
 def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Reverses the deductions of the invoice `number` that the ledger has as settlements. A deduction is
-    booked as a settlement, by a restore or by staff, when the database has lost its invoice."""
+    """Reopens the credits of the voided invoice `number`, for the case that the database once lost this
+    invoice.
+
+    A restore, or staff, then booked the invoice's deductions as settlements. This function reverses those
+    settlements.
+    """
     entries = [one for one in read_entries(connection, subscription) if one.document == number]
     for credit, entry in {one.credit: one for one in entries}.items():
         if used := sum(one.amount for one in entries if one.credit == credit):

@@ -50,11 +50,11 @@ class _Settled:
 
 
 def is_waiver(entry: LedgerEntry) -> bool:
-    """Whether a ledger entry waives a charge for a price change.
+    """Whether a ledger entry records that a charge for a price change was waived.
 
-    A positive entry for a price change is a waiver, except in two cases where the customer really was
-    charged: a credit note subtracted an earlier refund, or another billing system's document charged the
-    amount.
+    A waiver has the cause PRICE and a positive amount. Two other kinds of entry look the same, but really
+    charged the customer: an entry for a credit note that subtracted an earlier refund, and an entry for
+    another billing system's invoice.
     """
     is_charged = entry.document is not None or (entry.note or "").startswith(CREDIT_NOTE)
     return entry.cause == PRICE and entry.amount > 0 and not is_charged

@@ -5,8 +5,8 @@
   without those credits.
 - If more than two billing periods of a subscription are due at once, staff must approve the invoices. Such a
   backlog suggests that a clock is wrong, or that another system has invoiced the customer already.
-- A final invoice waits until the subscription's last month is closed, and until the days in which staff can
-  waive it are over.
+- A final invoice waits until the days in which staff can waive it are over. It also waits for the
+  subscription's last month to close, but at most `issue_after_hours` after the end of that month.
 - Billing periods that began before their subscription was imported are not invoiced until staff have decided
   on them (see `waiting_terms.py`).
 - Every invoice also waits for the subscription's quiet period (see `credits/quiet_period.py`).
@@ -113,12 +113,12 @@ class PendingInvoice(Struct, frozen=True):
 
     @property
     def quiet_until(self) -> Instant | None:
-        """Until when the invoice waits for the subscription's quiet period, or None if there is no quiet
-        period.
+        """Until when the invoice is delayed because its subscription or credits changed recently (the quiet
+        period). None if there is no quiet period.
 
-        A quiet period does not delay a regular invoice beyond `issue_at`. The exception is an invoice that
-        was already late when the quiet period began: like a final invoice, it waits until the quiet period
-        ends, so that it can deduct the changed credits.
+        A regular invoice is normally delayed until `issue_at` at the latest. It waits for the whole quiet
+        period only if that began after `issue_at`: the invoice is late anyway, and can then deduct the
+        changed credits. A final invoice always waits for the whole quiet period.
         """
         if (quiet := self.quiet_period) is None:
             return None

@@ -115,10 +115,11 @@ def settle_credit(
 
 
 def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:
-    """Whether a restore has already booked this deduction from an invoice that the database had lost. `key`
-    names the invoice and its line, like "2026-000123/1".
+    """Whether the ledger already has this deduction because a restore recovered it from an invoice that the
+    database had lost. `key` names the invoice and its line, like "2026-000123/1".
 
-    In release 0.1.0 staff had to settle such lines by hand. This check keeps them from being booked twice.
+    In release 0.1.0, staff had to settle the lines of lost invoices by hand. Without this check, staff who
+    still do so would book the deduction a second time.
     """
     c = ledger_entries.c
     same = c.subscription == balance.subscription, c.credit == balance.credit, c.amount == -amount
@@ -129,11 +130,12 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _is_deducted(
     connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str
 ) -> bool:
-    """Whether the ledger already has this deduction by `document` under a different key, because staff or a
-    restore booked it without knowing `key`.
+    """Whether the ledger already records that the external invoice `document` deducted `amount`, under an
+    idempotency key other than `key`. That happens if staff or a restore booked the deduction first.
 
-    Deductions with different transfer references count separately, because a document may deduct the same
-    amount on two lines. Raises Conflict if the caller has merely chosen a second key for a booked deduction.
+    Two deductions are distinct if each key is the reference of a different transfer to the external system,
+    because a document may deduct the same amount on two lines. Raises Conflict if the deduction is booked
+    already and neither a transfer nor a restore explains the different key.
     """
     c = ledger_entries.c
     of_document = c.subscription == balance.subscription, c.credit == balance.credit, c.document == document

@@ -26,9 +26,9 @@ from shared.database import Clock, insert_all, lock_name, lock_names, write_tran
 class HeldCredit(Struct, frozen=True):
     """A credit that is on hold until staff release it. `amount` is its open amount, in hundredths.
 
-    The credit exceeded the daily `limit` on the date `day`, when the amount `granted` had been granted
-    already. `because` tells whether that was the limit of the account or the limit of all accounts. A credit
-    that is held only for a `review` is reported as exceeding an account limit of 0.
+    `limit` is the daily limit that the credit exceeded on the date `day`, and `granted` is how much of that
+    limit had been used already. `because` shows whether it is the limit of the account or of all accounts. A
+    credit that is held only for a `review` is reported as exceeding an account limit of 0.
     """
 
     account: str

@@ -1,8 +1,9 @@
 """Marks credit revisions for review if they depend on outages that only an untrusted monitor has reported.
 The status service decides which revisions depend on such outages.
 
-Billing checks a revision before it books the revision, so a credit is never approved too early. To remove a
-mark, billing first reads the mark and then asks the status service, so a stale response cannot lift a hold.
+Billing asks the status service before it books a revision, so a credit is never approved too early. Billing
+removes a mark only on a response that it requested after reading the mark, so an outdated response cannot
+lift a hold.
 """
 
 from __future__ import annotations
@@ -61,8 +62,8 @@ class OutageCheck:
         self._has_monitors, self._is_away, self.problem = False, False, ""
 
     async def mark(self, credits: Sequence[Credit]) -> None:
-        """Marks the revisions that the status service does not clear as unconfirmed, so that they are put on
-        hold when they are booked."""
+        """Asks the status service whether the revisions depend on unconfirmed outages. A revision that does,
+        or for which no answer arrives, is marked as unconfirmed, and is put on hold when it is booked."""
         if credits := list(filter(_may_rest, credits)):
             # Booking must not wait for a timeout with every batch; `run` asks again.
             cleared, _ = ([], "") if self._is_away else await self.ask(credits)

@@ -26,9 +26,9 @@ def rest_on_built_in_terms(
     """Returns for each revision whether it is payable only because of built-in terms that the vendor never
     promised.
 
-    That is also true if the built-in terms first granted a credit, and backdated terms now grant it only on a
-    condition, such as a claim. The ledger would otherwise pay such a credit under the better conditions of
-    its first revision.
+    This includes a credit that the built-in terms granted first, if the vendor's own backdated terms grant
+    the credit only with a condition, such as a claim. The ledger keeps the better conditions of a credit's
+    first revision, so it would otherwise pay such a credit without the claim.
     """
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)

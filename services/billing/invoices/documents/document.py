@@ -64,14 +64,15 @@ class InvoiceDocument(Struct, frozen=True):
     lines refer to if there is no billing period, as on a final invoice (`is_final`). `payment_account` is the
     seller's IBAN, if the seller has one. `of_invoice` is the voided invoice that a credit note cancels.
 
-    An issued document must never change, so it is always printed by the rules of its `version`:
+    An issued document must never change, so `version` records the layout with which it was issued. Older
+    versions are printed with these differences:
 
     - In version 1, an English document has "VAT" after a Swiss VAT number, and the QR-bill has no maximum
       amount.
     - Before version 3, the XML has VAT numbers exactly as they were entered.
-    - Before version 4, every seller gets the Swiss paper size, envelope window, format of addresses without a
-      state, and format of the total and VAT rates. An American seller gets British dates. Only a billing
-      period is printed as a period of supply.
+    - Before version 4, every seller gets the Swiss layout: the paper size, the envelope window, addresses
+      without a state, and the format of the total and the VAT rates. An American seller gets British dates. A
+      document without a billing period shows no period of supply.
     """
 
     kind: Literal["invoice", "credit-note"]

@@ -288,8 +288,8 @@ def address_lines(address: Address, *, as_first_issued: bool = False) -> list[st
     """Returns the lines of an address, in letters that the font has. An address outside Switzerland and
     Liechtenstein includes its country.
 
-    `as_first_issued` selects the layout of older documents (see `format_address`), which is also the layout
-    that a QR-bill prescribes.
+    With `as_first_issued`, an address without a state has the Swiss layout whatever its country (see
+    `format_address`). A QR-bill prescribes that layout, and older documents were issued with it.
     """
     lines, country = _domestic_lines(address, as_first_issued), address.country
     if country in SWISS or not (address.postal_code or address.town):

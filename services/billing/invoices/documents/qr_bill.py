@@ -97,8 +97,12 @@ def format_reference(reference: str) -> str:
 def billing_information(
     number: str, issued_on: date, vat_number: str, vat: tuple[VatAmount, ...], payment_days: int
 ) -> str:
-    """What accounting programs read from the QR code, in the syntax "S1" of Swico: number and date of the
-    invoice, the seller's VAT number, the net amount for each rate of VAT, and the days to pay."""
+    """Returns the QR code's billing information, which the customer's accounting software reads. The format
+    is Swico's syntax "S1".
+
+    The text has the invoice's number and date, the seller's VAT number, the net amount for each VAT rate, and
+    the number of days to pay. Returns "" if the text would be too long for a QR-bill.
+    """
     parts = [("10", number), ("11", f"{issued_on:%y%m%d}")]
     if vat_number.startswith("CHE"):
         parts.append(("30", re.sub("[^0-9]", "", vat_number)))

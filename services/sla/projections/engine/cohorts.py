@@ -16,7 +16,8 @@ from services.sla.projections.measures.timeline import NEVER
 class Cohort:
     """A group of subscriptions that have had the same targets at all times.
 
-    The members also have the same last closed month, the same last credited outage and the same `uptime_due`.
+    The members also have the same last closed month and the same last credited outage, and their next month
+    closes, or their service ends, at the same instant (`uptime_due`).
     """
 
     __slots__ = ("ended_at", "key", "members", "targets")

@@ -42,16 +42,18 @@ class Findings(Struct, frozen=True):
     """
 
     spans: list[Span]
-    """The availability. Downtime that `min_outage_minutes` or `step_minutes` removes is marked as up."""
+    """The subscription's state over time. Downtime that does not count because of the terms'
+    `min_outage_minutes` or `step_minutes` is marked as up."""
     long_outages: list[list[DownSpan]]
     """The down spans of each outage that earns a credit of its own."""
     _months: dict[Hashable, tuple[MonthFigures, Shortfall | None]] = {}
     """The cache of `of_month`. The key is the month and everything else that its result depends on."""
     outages: list[list[DownSpan]] = []
-    """For each outage, long or short, the down spans that count after the minimum and the step are
-    applied."""
+    """The down spans of each outage, long or short, without the downtime that does not count because of the
+    terms' `min_outage_minutes` or `step_minutes`."""
     ends: dict[int, int] = {}
-    """Maps the start of each outage that the minimum or the step has shortened to its real end (ms)."""
+    """The real end (ms) of each outage that `min_outage_minutes` or `step_minutes` has shortened, by the
+    outage's start."""
 
     def of_month(self, view: SubscriptionView, month: date) -> tuple[MonthFigures, Shortfall | None]:
         """Returns the figures of a closed month, and the shortfall of the period that ends with the month.
@@ -71,7 +73,12 @@ class Findings(Struct, frozen=True):
 
 
 class Review(Struct, frozen=True):
-    """The result of `findings_since`, plus the figures and the shortfall of each affected closed month."""
+    """The data from which a subscription's credits are recomputed after its history changed.
+
+    `first_month` is the first month that the change can affect, and `start` is that month's first instant
+    (ms). `months` has each closed month from then on, with its uptime figures and the downtime that earns a
+    credit.
+    """
 
     first_month: date
     start: int

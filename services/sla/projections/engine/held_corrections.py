@@ -14,9 +14,11 @@ from garant.time import MINUTE
 
 SILENCE_MS = 4 * MINUTE
 CATCH_UP_MS = MINUTE
-"""How much longer (ms) to wait for an incomplete batch after `SILENCE_MS` has passed without an event.
+"""An extra wait (ms) before an incomplete batch is applied. The extra wait begins once no event of the batch
+has arrived for `SILENCE_MS`.
 
-The SLA service itself may have been down. After a restart it needs time to record the waiting events.
+The reason is that the SLA service itself may have been down. After a restart, the service needs time to
+record the events that are waiting in Kafka.
 """
 
 HeldEvent = DowntimeCorrected | RequestsCounted
@@ -30,7 +32,8 @@ class HeldCorrections(Struct, dict=True):
     sizes: dict[str, int] = {}
     """The number of events that each batch has when it is complete, by batch id."""
     due: int = 0
-    """When the current wait runs out (ms). The journal then needs a `ClockAdvanced` entry."""
+    """When the wait for the missing events of a batch times out (ms). The journal needs a `ClockAdvanced`
+    entry at that time, or the projection would not notice the timeout."""
     is_overdue: bool = False
 
     def __post_init__(self) -> None:
@@ -52,11 +55,12 @@ class HeldCorrections(Struct, dict=True):
             self._arrived.setdefault(event.batch, set()).add(stated)
 
     def add(self, offset: int, event: HeldEvent, now: int) -> None:
-        """Holds a correction or a request count that was recorded at `now` (ms).
+        """Holds back a correction or a request count that was recorded at `now` (ms).
 
-        A correction with a batch always restarts the timeout. A count restarts it only if it belongs to the
-        oldest incomplete batch. Otherwise, after one interrupted run, a job that publishes a batch of counts
-        every minute would keep all events held for ever.
+        A correction that belongs to a batch restarts the timeout for incomplete batches. A request count
+        restarts the timeout only if the count belongs to the oldest incomplete batch. Without this
+        restriction, a job that publishes a new batch of counts every minute would restart the timeout for
+        ever, and one interrupted batch would block all held events.
         """
         if event.batch is not None:
             self.sizes[event.batch.id] = event.batch.size
@@ -92,7 +96,11 @@ class HeldCorrections(Struct, dict=True):
         return {batch: batch.size - len(own) for batch, own in self._arrived.items() if len(own) < batch.size}
 
     def advance_clock(self, now: int) -> bool:
-        """Notes that the clock has reached `now` (ms). Returns whether the wait is over."""
+        """Returns whether the wait for incomplete batches has timed out at `now` (ms), so that the held
+        events must be applied.
+
+        The first time that `due` has passed, the wait is extended by `CATCH_UP_MS` instead.
+        """
         if now >= self.due and not self.is_overdue:
             self.due, self.is_overdue = now + CATCH_UP_MS, True
         return now >= self.due

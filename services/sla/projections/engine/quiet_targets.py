@@ -18,7 +18,11 @@ from services.sla.projections.promises.uptime import closed_until
 from shared import calendar
 
 _MAX_GROUPS = 256
-"""The most lists of targets that are cached. Most lists recur every hour, but a producer may vary them."""
+"""The maximum number of `TargetGroup` objects to cache.
+
+Each group represents the list of targets in one `TargetsObserved` event. The same lists normally recur every
+hour, but a producer that varies its lists must not fill the memory.
+"""
 
 
 class QuietTargets:
@@ -30,22 +34,29 @@ class QuietTargets:
         self._limits: list[tuple[int, str]] = []
         """A heap of (instant in ms, target): when each target stops being quiet even if no event arrives."""
         self._groups: dict[str, TargetGroup] = {}
-        """The cached groups, by the first target in their list. Only quiet targets join a group."""
+        """A cached `TargetGroup` for each list of targets that was reported as observed, keyed by the list's
+        first target. Only quiet targets become members of a group."""
 
     def add(self, target: str, until: int) -> None:
-        """Adds a target that is quiet until an instant (ms)."""
+        """Marks `target` as quiet: before the instant `until` (ms), a report that the target was observed for
+        longer needs no recomputation of credits."""
         self._names.add(target)
         if until < NEVER:
             heapq.heappush(self._limits, (until, target))
 
     def remove(self, targets: Iterable[str]) -> None:
-        """Marks `targets` as no longer quiet, because an event or the passing of time has affected them."""
+        """Marks `targets` as no longer quiet, so that the next report about each target is checked for its
+        effect on months and credits."""
         for target in self._names.intersection(targets):
             self._names.remove(target)
             self._timelines.separate(target)
 
     def observe(self, targets: Sequence[str], through: int, now: int) -> Sequence[str]:
-        """Extends the observation of the `targets` that are quiet up to `through`. Returns the others."""
+        """Handles a report that `targets` were observed up to `through` (ms).
+
+        Records the new time for the quiet targets, whose credits need no recomputation. Returns the remaining
+        targets, which the caller must process.
+        """
         while self._limits and self._limits[0][0] <= now:
             self.remove([heapq.heappop(self._limits)[1]])
         if through > now or not targets:

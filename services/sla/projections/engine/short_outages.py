@@ -13,7 +13,7 @@ from services.sla.projections.promises.uptime import closed_until
 from shared import calendar
 
 _CALM = (Availability.UP, Availability.UNMEASURED)
-"""The calm states. No outage can continue through an instant in one of these states."""
+"""The states that separate two outages: an outage never continues through time in one of these states."""
 _DOWN = (Availability.DOWN, Availability.EXCLUDED_DOWN)
 
 
@@ -52,12 +52,12 @@ def _concluded_until(view: SubscriptionView) -> int:
 
 
 def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> bool:
-    """Whether the subscription's list of targets changed between the start of the month before `since` and
-    `end` (both ms).
+    """Whether the subscription's list of targets changed around `since` or later. The range that is checked
+    runs from the start of the month before `since` to `end` (both ms).
 
-    If so, the recomputation must not be skipped. A change of targets can end an outage, and that outage's
-    credit may still be pending: an observation that is ahead of the journal's time does not grant it, but the
-    next report about a target does. Skipping that report would make a replay emit different events.
+    After such a change, credits must be recomputed. A change of targets can end an outage whose credit is not
+    granted yet: an observation dated later than the journal's time does not grant the credit, but the next
+    report about a target does. If that report were skipped, a replay would emit different events.
     """
     changes = view.subscription.targets.days[1:]
     if not changes:

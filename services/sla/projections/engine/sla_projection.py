@@ -288,8 +288,11 @@ class SlaProjection:
         return self._update_cohorts(dict.fromkeys(cohorts, since)) if since < NEVER else ()
 
     def _wake_cohorts(self, name: str) -> list[Cohort]:
-        """Returns the cohorts that depend on the changed target `name`, and marks all their targets as no
-        longer quiet."""
+        """Returns the cohorts (groups of subscriptions) that depend on the target `name`, which has changed.
+
+        All targets of these cohorts are removed from `QuietTargets`, so that the next report about each
+        target is checked for its effect on credits.
+        """
         cohorts = self._cohorts.depending_on(name)
         self._quiet.remove((name,))
         for cohort in cohorts:

@@ -30,10 +30,11 @@ class TargetGroup(_Observation, eq=False, gc=False):
     """Targets that are reported in one list. They share `through`, so one assignment updates all of them."""
 
     targets: Sequence[str]
-    """The reported list. It is emptied when a member joins another group, so that this group is not
-    reused."""
+    """The targets that one event reported as observed. The list is emptied when one of this group's members
+    joins another group, so that no later event matches this group."""
     apart: set[str]
-    """The listed targets that are not members at present. The group's `through` does not apply to them."""
+    """The names in `targets` that do not share the group's `through` at present. Each of these targets has
+    its own time up to which it was observed."""
 
     @classmethod
     def of(cls, targets: Sequence[str]) -> TargetGroup:
@@ -96,7 +97,8 @@ class TimelineStore(Mapping[str, Timeline]):
         return True
 
     def separate(self, target: str) -> None:
-        """Takes a target out of its group."""
+        """Takes `target` out of its `TargetGroup`, so that extending the group's observed time no longer
+        affects the target."""
         if isinstance(group := self._observed.get(target), TargetGroup):
             group.apart.add(target)
             self._observed[target] = _Observation(group.through)

@@ -51,14 +51,16 @@ class Availability(IntEnum):
     NO_DATA = 2
     """Unmeasured, because nothing was reported about any of its targets."""
     NO_DATA_SINCE_DOWN = 3
-    """Unmeasured, because nothing was reported about a target since it was last seen down."""
+    """Unmeasured: one of the subscription's targets was down in its last report, and has not been reported
+    since."""
     EXCLUDED = 4
     EXCLUDED_DOWN = 5
     """A target was down during excluded maintenance. This is not downtime, but it does not end an outage."""
     NO_TARGET = 6
     DOWN = 7
     FAILING = 8
-    """Time that represents failed requests. It counts as downtime, but is never part of an outage."""
+    """Downtime that was calculated from failed requests: 10 % failures in five minutes give 30 seconds. This
+    downtime lowers the uptime, but is never part of an outage."""
     EXCLUDED_FAILING = 9
 
 
@@ -73,7 +75,8 @@ _BEYOND_LIMIT = {
 Span = tuple[int, int, Availability]
 """A stretch of time with one state: (start in ms, end in ms, state)."""
 _NO_SPANS: list[Span] = []
-"""The shared empty result. It must be a single object, because cache keys use the `id()` of span lists."""
+"""The empty list that is returned for every empty range of time. Always return this same object, because
+cache keys contain the `id()` of a list of spans."""
 
 _AVAILABILITY_OF = {
     TimelineState.UP: Availability.UP,
@@ -148,10 +151,11 @@ class SubscriptionView(Struct, frozen=True):
         return plans and (*plans.values, *plans.days[1:])
 
     def cache_key(self, start: int, end: int) -> Hashable:
-        """Returns the key under which the availability in [start, end) is cached.
+        """Returns the key under which the subscription's availability in [start, end) is cached.
 
-        Subscriptions with equal keys have the same terms for each month and outage in that time. They also
-        have the same availability, before any limit on maintenance is applied.
+        Two subscriptions get the same key only if they have the same targets and terms throughout that time.
+        The key ignores the limit on maintenance, so only availability without that limit may be cached under
+        it.
         """
         start, end = max(start, self.window_start), min(end, self.window_end)
         # The terms of the first month, quarter and year depend on the subscription's first day.
@@ -319,10 +323,11 @@ def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[i
 def availability_outside_maintenance(
     view: SubscriptionView, start: int, end: int, names: tuple[str, ...]
 ) -> list[Span]:
-    """Returns the combined availability of the targets `names`, with all possible maintenance excluded.
+    """Returns the combined availability of the targets `names`, excluding all time that any terms could
+    exclude as maintenance.
 
-    All announced maintenance and the standing windows of all versions of the terms are excluded. Request
-    counts and the subscription's service window are ignored.
+    That time is every announced maintenance, and the weekly maintenance windows of every version of the
+    terms. Request counts and the subscription's service window are ignored.
     """
     timelines = [view.timeline(name) for name in names]
     states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]

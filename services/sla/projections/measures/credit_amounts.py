@@ -64,9 +64,11 @@ def by_started_day(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fract
 
 
 def by_millisecond(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:
-    """Credits each millisecond of downtime with its share of the daily rate of its local date.
+    """Credits the exact length of the downtime: six hours on a 24-hour day earn a quarter of that day's daily
+    rate.
 
-    Returns hundredths of the currency unit, exact, and the lines of the calculation.
+    Returns the unrounded amount in hundredths of the currency unit, and one line of the credit's
+    `calculation` for each local date.
     """
     exact, lines = Fraction(0), []
     for day, ms in downtime_by_date(spans, view.zone).items():

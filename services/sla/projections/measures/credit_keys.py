@@ -20,12 +20,14 @@ class CreditKey(NamedTuple):
     """Identifies one credit of a subscription. Keys sort by `at`, then by the credit's id."""
 
     at: int
-    """The outage's start, the ticket's deadline, or the period's last instant in service (ms)."""
+    """The instant (ms) by which the credit is ordered: the outage's start, the ticket's deadline, or the last
+    instant of the uptime period at which the subscription was in service."""
     cause: CreditCause
     name: str
     """The last part of the credit's id: the period's name, the outage's start, or the ticket's id."""
     entry: date | int | str
-    """The credit's key in the dictionary that `granted_like` returns."""
+    """The key under which `SubscriptionHistory` stores the granted credit: the period's first day, the
+    outage's start (ms), or the ticket's id."""
 
     @property
     def period(self) -> str:

@@ -1,8 +1,11 @@
 """Measures uptime by requests: if 10 % of an interval's requests failed, 10 % of the interval is downtime.
 
-The downtime is represented as a FAILING span at the start of the interval, or of each piece if the interval
-is split, and the remaining time is up. Other code can then treat it like any other downtime, except that it
-is never part of an outage. The spans of several targets overlap, so the worst target determines the result.
+This downtime becomes a FAILING span at the start of the interval, and the rest of the interval is up. If the
+interval is split, each piece begins with its own FAILING span. Other code treats a FAILING span like any
+downtime, except that it is never part of an outage.
+
+When several targets of a subscription fail at once, their FAILING spans start at the same instant. The
+subscription's downtime is therefore that of the worst target, not the sum.
 """
 
 from __future__ import annotations
@@ -87,10 +90,11 @@ def counts_between(
 def apply_counts(
     states: list[list[TimelineSpan]], counts: list[list[Count]], excluded: list[ExcludedSpans]
 ) -> list[list[TimelineSpan]]:
-    """Returns each target's `states`, with the counted intervals replaced by FAILING and UP spans.
+    """Replaces the probes' results with the request counts, wherever requests were counted. Each argument and
+    the result have one list for each target.
 
-    A counted interval is first split wherever the state, count or maintenance of any target changes. Each
-    piece then gets its own share of downtime.
+    A counted interval is split wherever the state, count or maintenance of any target changes. Each piece
+    becomes a FAILING span for the share of failed requests, followed by an UP span.
     """
     edges = {edge for spans in excluded for span in spans for edge in span}
     for spans, own in zip(states, counts, strict=True):

@@ -23,11 +23,11 @@ from shared import calendar
 
 
 class FeePart(Struct, frozen=True):
-    """A run of `days` days, starting on `first`, each of which costs `price / months / of_days`.
+    """Consecutive days that have the same fee per day: `days` days, starting on `first`.
 
-    With the fee basis `days`, `months` is 1 and `of_days` is the number of days in the billing period. With
-    the other bases, `months` is the length of the billing period and `of_days` is the number of days in the
-    calendar month.
+    Each day costs `price / months / of_days`. If the terms' `credits.fee` is `days`, then `months` is 1 and
+    `of_days` is the number of days in the billing period. Otherwise `months` is the number of months in the
+    billing period, and `of_days` is the number of days in the calendar month.
     """
 
     first: date
@@ -43,7 +43,12 @@ class FeePart(Struct, frozen=True):
 
 
 def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
-    """Returns the fee basis to use: `basis`, except that `twelfth` means `days` under monthly billing."""
+    """Returns the method by which the fee for one day is computed, given the terms' setting `credits.fee` as
+    `basis`.
+
+    The result is `basis` itself, except that a subscription with monthly billing gets "days" in place of
+    "twelfth".
+    """
     return "days" if basis == "twelfth" and subscription.term_months == 1 else basis
 
 
@@ -80,11 +85,12 @@ def by_share(
     *,
     is_monthly: bool = False,
 ) -> tuple[Fraction, dict[str, Any]]:
-    """Credits `share` once for each of `days`.
+    """Computes a credit that pays `share` of the fee once for each date in `days`.
 
-    The share is either a number of hours at that day's rate, or a percentage of the fee of `period`. With
-    `is_monthly`, that fee is first divided by the number of months in service. Returns the exact amount in
-    hundredths, and the fields that explain it in the credit's `calculation`.
+    `share` is either a number of hours at that date's daily rate, or a percentage of the fee for the dates in
+    `period`. With `is_monthly`, the percentage refers to the period's average fee per month in service.
+    Returns the exact amount in hundredths, and the fields that explain the amount in the credit's
+    `calculation`.
     """
     if share.hours_of_fee is not None:
         return by_hours(view, days, share.hours_of_fee)

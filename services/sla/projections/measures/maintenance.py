@@ -68,10 +68,12 @@ class MaintenanceBudget:
         self._used_ms: Counter[tuple[str, date]] = Counter()
 
     def use(self, start: int, end: int) -> list[tuple[int, int, int]]:
-        """Charges the downtime in maintenance from `start` to `end` (ms) to the limit, as far as it allows.
+        """Deducts downtime during maintenance, from `start` to `end` (ms), from the hours of maintenance that
+        the terms allow.
 
-        Calls must be made in order of time, starting at the beginning of a year. Returns one tuple (start,
-        excluded_until, end) for each local date. The time after `excluded_until` is beyond the limit.
+        Returns one tuple (start, excluded_until, end) for each local date. The time after `excluded_until`
+        exceeds the allowed hours, and counts as ordinary downtime. Calls must be made in order of time,
+        starting at the beginning of a year.
         """
         parts = []
         for day, since, until in by_date(start, end, self._zone):

@@ -31,9 +31,10 @@ def period_days(view: SubscriptionView, month: date) -> tuple[date, date]:
 
 
 def idle_time(view: SubscriptionView, month: date, uptime: UptimeTerms | None) -> tuple[int, int]:
-    """Returns the time (ms) outside the service window in the month, and in the month's uptime period.
+    """Returns how long (ms) the subscription was not in service: first within `month`, then within the month,
+    quarter or year for which uptime is promised.
 
-    Terms with `whole_period` count this time as up. Under other terms both values are 0.
+    Terms with `whole_period` count this time as up. Under all other terms, the function returns (0, 0).
     """
     if uptime is None or not uptime.whole_period:
         return 0, 0

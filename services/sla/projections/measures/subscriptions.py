@@ -18,7 +18,8 @@ from shared.terms.plans import ByDate, PlanHistory, change_plan, start_plans
 
 
 class MonthFigures(Struct, EndOfPeriod, frozen=True, array_like=True, omit_defaults=True, gc=False):
-    """The uptime of a closed month, as in `MonthClosed`; `terms` is the version that applied."""
+    """The uptime figures of a closed month, as the event `MonthClosed` publishes them. `terms` names the
+    version of the terms that applied to the month."""
 
     window_ms: int
     excluded_ms: int
@@ -57,7 +58,7 @@ class LateTicket(Struct, frozen=True, array_like=True, gc=False):
     plan: str | None
     around_the_clock: bool
     is_missed: bool
-    """False if it later turned out that the ticket was answered or withdrawn before its deadline."""
+    """False if it later turned out that the ticket was answered or withdrawn in time."""
     is_answered: bool
     late_until: int
     """When the ticket was answered, closed or withdrawn (ms), whichever was first; NEVER if it still

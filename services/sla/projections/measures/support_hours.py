@@ -1,4 +1,7 @@
-"""Calculates with support hours. The built-in hours are Monday to Friday from 08:00 to 17:00."""
+"""Calculates with the hours in which support is open.
+
+The terms define these hours and the holidays. The built-in hours are Monday to Friday from 08:00 to 17:00.
+"""
 
 from __future__ import annotations
 

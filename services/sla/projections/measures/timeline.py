@@ -154,7 +154,11 @@ def extend_observation(timeline: Timeline, through: int) -> int:
 
 
 def observation_reaches_back_to(timeline: Timeline) -> int:
-    """The earliest instant (ms) whose state can change when `extend_observation` is next called."""
+    """Returns the earliest instant (ms) whose state can change when the target is next reported as observed.
+
+    This is the end of the observed time. If the observed time ends with an unmeasured gap, it is the start of
+    that gap, because the gap can still turn into downtime.
+    """
     return _start_of_unmeasured(timeline, timeline.observed_until)
 
 

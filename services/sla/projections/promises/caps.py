@@ -74,11 +74,12 @@ def _within_caps(
 def cap_on(
     view: SubscriptionView, cap: Cap, basis: FeeBasis, day: date
 ) -> tuple[date, Amount, dict[str, Any]]:
-    """Computes `cap` for a credit that is dated on the local date `day`.
+    """Computes the maximum amount that `cap` allows for a credit that is dated on the local date `day`.
 
-    Returns the first date of the range whose fee the cap is based on, the cap's amount, and the fields that
-    explain it in the credit's `calculation`. In these fields, a percentage refers to the fee for the dates
-    [`from`, `until`), multiplied by `times`.
+    A cap is based on the fee for a range of dates, such as the billing period that contains `day`. Returns
+    the first date of that range, the maximum amount, and the fields that explain the cap in the credit's
+    `calculation`. The fields `from` and `until` (exclusive) give the range. If there is a field `times`, the
+    range's fee was multiplied by it.
     """
     subscription, month, times = view.subscription, calendar.month_of(day), Fraction(1)
     if cap.per == "outage":

@@ -84,7 +84,11 @@ class WorkEntry(Struct, array_like=True, gc=False):
 
 
 class Resolution(Struct, array_like=True, gc=False):
-    """The deadline for closing a ticket. Fields named like those of `TicketHistory` have the same meaning."""
+    """The state of the deadline by which a ticket must be closed. Times are in ms.
+
+    `resolved_at` is when the ticket was closed, or NEVER while it is open. `TicketHistory` has the other
+    fields too, for the first response, and documents them.
+    """
 
     due_at: int = NEVER
     at_risk_at: int = NEVER
@@ -170,7 +174,8 @@ def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -
 def change_severity(
     name: str, ticket: TicketHistory, terms: ResponseTerms | None, severity: Severity, at: int
 ) -> list[ResponseDue | DeadlineLifted]:
-    """Changes the ticket's severity at `at` (ms), and moves the deadline if the ticket awaits a response."""
+    """Changes the ticket's severity at `at` (ms). The response deadline can move only if the ticket is not
+    yet answered, missed or withdrawn."""
     before, ticket.severity = ticket.severity, severity
     if severity == before or not ticket.covered or terms is None:
         return []
@@ -204,11 +209,12 @@ def move_deadline(
     before: Severity,
     at: int,
 ) -> bool:
-    """Moves `deadline` after the ticket's severity changed from `before` at `at` (ms).
+    """Moves `deadline` after the ticket's severity changed at `at` (ms). `before` is the old severity.
+    Returns whether the deadline moved.
 
-    If the severity rose, the new time runs from the change, and the deadline can only move earlier. If the
-    severity fell, the new time runs from the ticket's receipt, and the deadline can only move later. A change
-    after the deadline has no effect. Returns whether the deadline moved.
+    If the severity rose, the time allowed for the new severity runs from the change, and the deadline can
+    only move earlier. If the severity fell, the allowed time runs from the ticket's receipt, and the deadline
+    can only move later. A change after the deadline has no effect.
     """
     if at > deadline.due_at:
         return False

@@ -1,8 +1,8 @@
-"""Credits for late first responses, by the terms under which each ticket was recorded.
+"""Computes the credits for late first responses. Each ticket uses the terms under which it was recorded.
 
-The credit is granted when the response is sent. While a ticket is unanswered, its delay is credited up to the
-end of the last closed month, or up to the end of the service window once that has passed. Terms without an
-uptime promise close no months, so under them the end of each calendar month is used.
+The credit is granted when the response is sent. For a ticket that stays unanswered, the delay so far is
+credited whenever a month closes, up to the end of that month, and once more when the service window ends.
+Under terms without an uptime promise no month closes, so the delay is credited when each calendar month ends.
 """
 
 from __future__ import annotations
@@ -108,10 +108,12 @@ def _terms_of(view: SubscriptionView, ticket: LateTicket) -> tuple[TermsVersion,
 
 
 def unanswered_since(view: SubscriptionView, judged_until: int = -NEVER) -> int:
-    """Returns the earliest missed deadline (ms) of an unanswered ticket whose credit can still change.
+    """Returns the earliest missed deadline (ms) among the unanswered tickets whose credit can still change,
+    or NEVER if there is no such ticket.
 
-    The delay up to `judged_until` (ms) is assumed to be credited already. Returns NEVER if there is no such
-    ticket.
+    `judged_until` (ms) is the instant up to which delays have been credited. The credit for an earlier
+    deadline can change only if the terms pay for each interval of delay (`every_minutes`) and the delay went
+    on after that instant.
     """
     deadlines = (
         ticket.due_at

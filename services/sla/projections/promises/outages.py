@@ -50,9 +50,9 @@ _CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, *DOWN_STATES)
 def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
     """Returns every outage in `spans`.
 
-    `spans` must not begin in the middle of an outage, and must extend beyond the last report. An outage has
-    ended once a state other than excluded maintenance was reported after it, or once the service window is
-    over.
+    `spans` must not begin in the middle of an outage, and must extend beyond the last report about the
+    targets. An outage is marked as ended once a report shows that the downtime has stopped, or once the
+    service window is over. Reports during excluded maintenance are not enough to mark an outage as ended.
     """
     outages: list[Outage] = []
     down_spans: list[DownSpan] = []
@@ -93,7 +93,8 @@ def down_spans_to_credit(outages: list[Outage], closed_until: int | None) -> lis
 
 
 def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list[DownSpan]:
-    """Returns the part of an outage that counts as downtime, by the terms of the day on which it began.
+    """Returns the part of an outage that counts as downtime, by the terms of the day on which it began. The
+    rest of the outage counts as up.
 
     An outage shorter than `min_outage_minutes` does not count at all. Any other outage is cut at its end to a
     multiple of `step_minutes`: with a step of 5, an outage of 13 minutes counts as its first 10 minutes.

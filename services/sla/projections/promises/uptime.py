@@ -73,7 +73,7 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
 
     `terms` is the version of the terms that apply. An uptime exactly at the target keeps the promise; the
     comparison does not round. If uptime is promised by quarter or year, `met` is None for every month, and
-    the period's last month also carries the figures of the whole period.
+    the period's last month in service also carries the figures of the whole period.
     """
     uptime = view.terms_of(month).terms.uptime
     if uptime is None:  # it was closed before its promise was taken away
@@ -92,10 +92,11 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
 def figures_between(
     spans: list[Span], start: int, end: int, uptime: UptimeTerms, idle_ms: int = 0
 ) -> _Figures:
-    """Returns (window_ms, excluded_ms, unmeasured_ms, down_ms, uptime_percent, met) for [start, end).
+    """Computes the uptime in [start, end). Returns (window_ms, excluded_ms, unmeasured_ms, down_ms,
+    uptime_percent, met).
 
-    The last two are None if no time was measured. `idle_ms` is time outside the service window that counts as
-    up; it is added to the window unless the window is empty.
+    `uptime_percent` and `met` are None if no time was measured. `idle_ms` is time in which the subscription
+    was not in service, but which the terms count as up. It is added to `window_ms`, unless `window_ms` is 0.
     """
     totals = _NO_TIME.copy()
     for begins, ends, state in spans:
@@ -137,7 +138,8 @@ def uptime_credit(
     long_outages: list[list[DownSpan]],
     outages: Sequence[list[DownSpan]] = (),
 ) -> CreditAmount | None:
-    """The credit for the period that ends with a closed month; None where the promise was kept."""
+    """Returns the uptime credit for the month, quarter or year that ends with the closed `month`. Returns
+    None if the period earns no credit, normally because the promised uptime was reached."""
     shortfall = month_shortfall(view, month, figures, spans, long_outages, outages)
     return shortfall_credit(view, month, shortfall) if shortfall else None
 
@@ -152,9 +154,9 @@ def month_shortfall(
 ) -> Shortfall | None:
     """Returns the downtime that earns a credit in the period that ends with the closed `month`.
 
-    Returns None if the promise was kept, unless the credit rule has `even_if_met`. The downtime of
-    `long_outages` is left out, because each of them earns a credit of its own. `outages` lists all outages,
-    long and short; only the rule `per-day` needs it.
+    Returns None if no time was measured. Also returns None if the promise was kept, unless the credit rule
+    has `even_if_met`. The downtime of `long_outages` is left out, because each of them earns a credit of its
+    own. `outages` lists all outages, long and short; only the rule `per-day` needs it.
     """
     judged, uptime = figures.longer or figures, view.terms_of(month).terms.uptime
     if judged.met is None or uptime is None:

@@ -29,14 +29,17 @@ _EffectsByOffset: TypeAlias = Sequence[tuple[int, Effects]]
 
 
 class Cause(Struct, gc=False):
-    """The `effects` to publish for a target, with the declaration or probe result that caused them.
+    """The state changes and observed hours (`effects`) to publish for a target, and the input that caused
+    them.
 
-    `first` is the declaration, or the first of the target's consecutive results.
+    If a declaration caused the effects, `first` is that declaration. Otherwise `first` is the first of the
+    target's consecutive probe results, and `offset` identifies the result that caused the effects.
     """
 
     first: CheckOutcome | ProbeResult | TargetDeclared
     offset: int
-    """The position of the result that caused the effects, counted from `first`, which is 0."""
+    """Which of the target's consecutive probe results caused the effects: 0 means `first`, 1 the next result,
+    and so on."""
     effects: Effects
 
 
@@ -49,11 +52,14 @@ class _Reports(Struct, gc=False):
     reports: tuple[Report, ...]
     last_check: str
     leads_to: dict[TargetState | None, TargetState]
-    """A cache that maps a state to the state after these reports. It omits changes that publish something."""
+    """A cache from a target's state before these reports to its state after them. A transition that publishes
+    an event is not cached here."""
     branches: dict[str | Report, _Reports]
-    """The child nodes, each with one more report. The key is that report, or only its check if it is up."""
+    """The nodes whose sequence is one report longer. The key is the added report, or just the name of its
+    check if the outcome is "up"."""
     usual: _Reports | None = None
-    """The first child whose added report is up. Trying this child first saves a lookup in `branches`."""
+    """A shortcut to the first node in `branches` whose added report has the outcome "up". Most reports are
+    up, so trying this node first usually saves a dictionary lookup."""
 
     def add_branch(self, key: str | Report, report: Report) -> _Reports:
         branch = self.branches[key] = _Reports((*self.reports, report), report[0], {}, {})

@@ -17,14 +17,16 @@ from garant.time import HOUR, Instant
 from services.sla.projections.states.quorum import evidence_order
 
 LONGEST_PAUSE: Final = 6 * HOUR
-"""The longest gap of unmeasured or absent slots (ms) that does not reset the count of a `SlotRun`."""
+"""The longest time without measurements (ms) that may lie between two slots that confirm a new state. After a
+longer gap, the confirmation starts again."""
 
 BEGINNING_OF_TIME: Final = -(2**62)
 """An instant before all others (ms)."""
 
 
 class Pause(Struct, array_like=True, frozen=True, gc=False):
-    """An unmeasured gap within a `SlotRun`, from the first unmeasured slot to the next measured slot (ms)."""
+    """A time without measurements that began while a new state was waiting for confirmation. It lasts from
+    the first unmeasured slot (`since`) to the next measured slot (`until`), both in ms."""
 
     since: int
     until: int
@@ -47,7 +49,7 @@ class TargetStatus(Struct, array_like=True, gc=False):
     interval: int
     """The probe interval (ms) that applied when the last slot was decided."""
     last_decided_slot: int = BEGINNING_OF_TIME
-    """The last decided slot."""
+    """The time (ms) of the latest slot for which the target's state has been decided."""
     confirmed: Literal["up", "down"] | None = None
     run: SlotRun | None = None
     missing_since: int | None = None
@@ -202,11 +204,11 @@ def _merge_evidence(before: tuple[Evidence, ...], new: tuple[Evidence, ...]) -> 
 
 
 def _confirm(status: TargetStatus, run: SlotRun, slot: int, changes: list[StateChange]) -> None:
-    """Makes the state of `run` the confirmed state, starting at the run's first slot.
+    """Makes the state of `run` the target's confirmed state, dated from the run's first slot.
 
-    The old state was published again at the end of each pause in the run, so the new state must also be
-    published for these instants. If this is the target's first confirmed state, nothing has been published
-    yet, so the starts of the pauses are published too.
+    If unmeasured gaps (`pauses`) interrupted the run, the old state was published at the end of each gap. The
+    new state is published for the same instants, to override the old state. A target's first confirmed state
+    has no earlier events, so in that case the start of each gap is also published, as "unmeasured".
     """
     first = status.confirmed is None
     status.confirmed = run.state

@@ -107,8 +107,8 @@ class TargetState(Struct, array_like=True, gc=False, eq=False):
 
     @property
     def grace_until(self) -> int:
-        """The end of the grace period (ms). Until then, neither a silent voter nor a waiting slot times
-        out."""
+        """The end (ms) of the grace period that follows a silence of all locations, such as a broker outage.
+        Until then nothing times out, so that every location can deliver its stored results."""
         return self.times[_GRACE_UNTIL]
 
     @property
@@ -151,11 +151,12 @@ def state_after(
 def _add_at_once(
     before: TargetState, location: str, slot: int, reports: Sequence[Report], now: int
 ) -> TargetState | None:
-    """The fast path of `state_after`: returns a copy of `before` with all the votes added.
+    """The fast path of `state_after`: returns a copy of `before` with the votes from all `reports` added.
+    This path handles nearly all records.
 
-    Returns None if `_apply_vote` is needed instead. The fast path handles nearly all records. It requires
-    that no timeout is due, that each vote is the newest of a voter that is not given up, and that no slot can
-    be decided before the last vote is added.
+    Returns None if the votes must be applied one by one instead. That is the case if a timeout is due, if a
+    voter has timed out or has already reported this slot or a later slot, or if a slot can be decided before
+    the last vote is added.
     """
     policy, times, undecided, given_up = before.policy, before.times, before.undecided, before.given_up
     if now > times[_TIMER] or slot <= before.status.last_decided_slot:
