@@ -166,7 +166,7 @@ def _complete_storage(storage: Path, config: Path, java: Sequence[str]) -> None:
     if _IDENTITY in missing and any(segment.stat().st_size for segment in storage.glob("*/*.log")):
         raise BrokerFailed(
             f"{storage} has records, but its {_IDENTITY} is missing or empty. Put that file back from a copy "
-            "of this folder, or restore a backup: see docs/operations/backup-and-restore.md."
+            "of this folder, or restore a backup: see docs/operations/recover.md."
         )
     with tempfile.TemporaryDirectory(dir=config.parent) as folder:
         formatted, its_config = Path(folder, "log"), Path(folder, config.name)

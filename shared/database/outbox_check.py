@@ -139,5 +139,5 @@ def _out_of_sync(
 ) -> DatabaseOutOfSync:
     return kind(
         f"{what} Nothing was published. Stop all instances of {outbox.service}, run `garant archive align "
-        f"{outbox.service}`, and start them again; docs/operations/backup-and-restore.md says more."
+        f"{outbox.service}`, and start them again; docs/operations/recover.md says more."
     )

@@ -16,7 +16,7 @@ def test_verify_names_the_invoice_and_says_where_to_look(topics, billing):
     lost = LostInvoice("2026-000001", "S-1", *dates, Amount(1200_00), {}, Amount(850_00), accept_total=True)
     record_lost_invoice(billing, lost, RULES.zone)
     status, text = garant("verify")
-    assert (status, "restore.md" in text) == (1, True)
+    assert (status, "recover.md" in text) == (1, True)
     assert (
         "unexplained-invoice:2026-000001 invoice 2026-000001 of S-1 total is 850.00, by the ledger 1200.00"
         in text

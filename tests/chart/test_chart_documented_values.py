@@ -11,8 +11,8 @@ from services.status.site.config import load as load_page
 from tests.chart.rendering import CHART, ROOT, named, refusal, run
 
 
-def write_example(page, file):
-    block = re.search(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)[1]
+def write_example(page, file, index=0):
+    block = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)[index]
     file.write_text(block.replace("sha256:...", "sha256:" + "0" * 64))
     return str(file)
 
@@ -31,4 +31,4 @@ def test_the_values_of_the_installation_guide_are_complete(tmp_path):
 
 
 def test_the_values_for_oauth_at_a_provider_are_accepted(tmp_path):
-    assert refusal("production", "-f", write_example("reference/kafka.md", tmp_path / "v")) == ""
+    assert refusal("production", "-f", write_example("operations/kafka.md", tmp_path / "v", index=-1)) == ""

@@ -1,6 +1,6 @@
 """Both volumes of what is kept are lost, Kafka's and PostgreSQL's, and brought back from a backup.
 
-As docs/operations/backup-and-restore.md tells it: databases first, then the log; back the other way round.
+As docs/operations/recover.md tells it: databases first, then the log; back the other way round.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ FOLDER = ROOT / "docs" / "operations"
 PAGES = sorted(FOLDER.glob("*.md"))
 VALUES: dict[str, Any] = yaml.safe_load((ROOT / "deploy" / "chart" / "values.yaml").read_text())
 
-NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused", "kafka.allowed"}
+NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused"}
 """Topics and log events: names with a dot that are no values of the chart."""
 
 
@@ -29,9 +29,9 @@ def blocks(page: Path, language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", page.read_text(), re.S)
 
 
-def test_the_first_page_links_to_all_others() -> None:
-    linked = set(re.findall(r"\]\((\w[\w-]*\.md)\)", (FOLDER / "README.md").read_text()))
-    assert linked == {page.name for page in PAGES} - {"README.md"}
+def test_the_index_of_the_manual_links_to_every_page() -> None:
+    linked = set(re.findall(r"\]\(operations/([\w-]+\.md)[#)]", (FOLDER.parent / "README.md").read_text()))
+    assert linked == {page.name for page in PAGES}
 
 
 def unknown_names(values: Any, known: Any, path: str = "") -> list[str]:
@@ -65,17 +65,17 @@ def test_values_named_in_the_text_exist_in_the_chart(page: Path) -> None:
 
 
 def test_partitions_and_retention_are_documented_as_they_are() -> None:
-    text = (FOLDER / "partitions.md").read_text()
+    text = (FOLDER / "sizing.md").read_text()
     settings = KafkaSettings.model_fields
     assert f"`GARANT_KAFKA_TARGET_PARTITIONS` ({settings['target_partitions'].default})" in text
     assert f"`GARANT_KAFKA_ACCOUNT_PARTITIONS` ({settings['account_partitions'].default})" in text
     days = (PROBE_RESULTS.kept_ms or 0) // 86_400_000
-    for name in ("sizing.md", "backup-and-restore.md"):
+    for name in ("sizing.md", "back-up.md"):
         assert f"{days} days" in (FOLDER / name).read_text()
 
 
 def test_with_strimzi_the_archive_is_restored_by_a_super_user_in_a_pod_that_reaches_kafka() -> None:
-    pod = yaml.safe_load(blocks(FOLDER / "backup-and-restore.md", "yaml")[-1])
+    pod = yaml.safe_load(blocks(FOLDER / "recover.md", "yaml")[-1])
     kafka, user = yaml.safe_load_all((ROOT / "deploy" / "kafka" / "strimzi" / "kafka.yaml").read_text())
     (container,) = pod["spec"]["containers"]
     name = {one["name"]: one.get("value") for one in container["env"]}["GARANT_KAFKA_USERNAME"]

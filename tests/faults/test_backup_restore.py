@@ -1,5 +1,5 @@
 """The archive is written while everything runs, and restored by the commands of
-docs/operations/backup-and-restore.md.
+docs/operations/recover.md.
 
 Databases alone are lost, or Kafka alone, or everything. Afterwards nothing that was backed up is missing or
 counted twice, and the services continue. All tests share one installation.

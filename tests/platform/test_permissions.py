@@ -15,7 +15,7 @@ from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, SLA_STATE, TOPICS, UPTIME_STATE, Topic
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "reference" / "kafka.md"
+PAGE = ROOT / "docs" / "operations" / "kafka.md"
 
 
 def imported_topics(service: str) -> set[str]:
@@ -97,8 +97,7 @@ def test_the_commands_grant_every_permission_once() -> None:
 @pytest.mark.parametrize("access", ACCESSES, ids=lambda access: access.service)
 def test_the_documentation_has_each_user_as_the_table_does(access: Access) -> None:
     (row,) = re.findall(rf"^\| `garant-{access.service}` \|(.*)\|$", PAGE.read_text(), re.M)
-    what, reads, writes, groups = (cell.strip() for cell in row.split("|"))
-    assert what == access.what
+    _used_by, reads, writes, groups = row.split("|")
     assert re.findall(r"`([\w.]+)`", reads) == [topic.name for topic in access.reads + access.watches]
     assert re.findall(r"`([\w.]+)`", writes) == [topic.name for topic in access.writes]
     assert re.findall(r"`([\w.-]+)`", groups) == [f"garant-{group}" for group in access.groups]

@@ -81,7 +81,7 @@ WHAT_TO_DO = {
     ),
     "unexplained-invoice": (
         "This invoice was recorded after a restore, and its lines do not lead to its total, so a credit may "
-        "be deducted twice. Compare it with the customer's copy: docs/reference/restore.md says what to do."
+        "be deducted twice. Compare it with the customer's copy: docs/operations/recover.md says what to do."
     ),
     "changed-price": (
         "Credits follow another price than the customer pays at Stripe. In the console, open Customers, "

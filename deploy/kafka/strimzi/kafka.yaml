@@ -78,7 +78,7 @@ spec:
       limits:
         memory: 128Mi
 ---
-# Who restores the archive (docs/operations/backup-and-restore.md).
+# Who restores the archive (docs/operations/recover.md).
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:

@@ -42,7 +42,7 @@ from shared.database.outbox_restore import advance_counter, read_counter
 
 UNCONFIRMED = (
     "the database was restored, and customers may have invoices that it lacks: confirm the last number on "
-    "Today, or with `garant invoice resume`; docs/reference/restore.md says more"
+    "Today, or with `garant invoice resume`; docs/operations/recover.md says more"
 )
 """Why no document is issued while `is_restore_unconfirmed`."""
 DUMPED_AT = "restore.dumped_at"

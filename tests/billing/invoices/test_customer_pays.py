@@ -213,7 +213,7 @@ class CustomerPays(RuleBasedStateMachine):
 
     @rule()
     def restore(self) -> None:
-        """Then a person does what docs/operations/backup-and-restore.md says."""
+        """Then a person does what docs/operations/recover.md says."""
         it = self.it
         before = it.open_amounts(), it.held_amounts(), it.published()
         it.restore()
