@@ -17,7 +17,7 @@ FOLDER = ROOT / "docs" / "operations"
 PAGES = sorted(FOLDER.glob("*.md"))
 VALUES: dict[str, Any] = yaml.safe_load((ROOT / "deploy" / "chart" / "values.yaml").read_text())
 
-NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused"}
+NO_VALUES = {*(topic.name for topic in TOPICS), "kafka.refused", "billing.terms.unread"}
 """Topics and log events: names with a dot that are no values of the chart."""
 
 
