@@ -24,8 +24,8 @@ _SMALL_UNITS = {
     10_000: "IDR VND",
 }
 UNITS_PER_EURO = {one: units for units, codes in _SMALL_UNITS.items() for one in codes.split()}
-"""For each currency with a small unit, roughly how many of its units one euro buys, such as 100 for JPY. The
-values are rounded down to a power of ten, and are not exchange rates."""
+"""Roughly how many units of a currency one euro buys, such as 100 for JPY. Only currencies whose unit is
+worth much less than a euro are listed. The values are powers of ten, and are not exchange rates."""
 
 
 class Amount(int):

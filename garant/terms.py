@@ -104,7 +104,8 @@ class StartedDay(_Section, frozen=True, tag_field="rule", tag="started-day"):
 class Exact(_Section, frozen=True, tag_field="rule", tag="exact"):
     """A credit rule: the customer gets the fee for the exact length of the downtime, multiplied by `times`.
 
-    Each millisecond is priced at the daily rate of its local date, divided by the length of that date.
+    Downtime is priced as a share of the daily fee for its local date. For example, one hour on a date with 24
+    hours earns 1/24 of that date's fee.
     """
 
     times: Annotated[Decimal, Bounds(0, 1_000)] = Decimal(1)
@@ -252,8 +253,8 @@ class OutageTerms(_Section, frozen=True):
     longer_than_hours: Hours
     credit: StartedDay | Exact
     longer_than_minutes: Annotated[Minutes, Since(3)] = 0
-    """Minutes that are added to `longer_than_hours`, to give the length above which an outage earns its own
-    credit."""
+    """An outage earns its own credit if it lasts longer than `longer_than_hours` plus this number of
+    minutes."""
 
     @property
     def longer_than_ms(self) -> int:
@@ -345,8 +346,8 @@ class OutOfHours(FirstResponseTerms, frozen=True):
 
 
 class RepeatedMisses(_Section, frozen=True):
-    """A condition for a late credit: `missed` first responses were missed, and their deadlines all lie within
-    `days` calendar days."""
+    """A condition on the credit for late responses: the credit is paid only if `missed` first-response
+    deadlines were missed within `days` calendar days."""
 
     missed: Annotated[int, Meta(ge=1, le=1_000)]
     days: Annotated[int, Meta(ge=1, le=3_660)]
@@ -517,8 +518,9 @@ on the Python version."""
 LONGEST_WORDS = {"title": 200, "text": 10_000, "name": 60, "definition": 1_000}
 """The most characters that each kind of the vendor's texts can have in one language."""
 ALL_WORDS_MOST = 60_000
-"""The maximum number of characters in all clauses and severity texts together. The limit exists because the
-console's review form submits these texts twice, in up to 12 bytes for each character."""
+"""The maximum number of characters in all clauses and severity texts together. The limit keeps the console's
+form for reviewing terms small enough to submit: the form contains each text twice, and one character can take
+12 bytes."""
 BINDING_URL = re.compile(r"https?://[\w.-]+(:[0-9]+)?([/?#][\w.~:/?#@!$&'()*+,;=%\[\]-]*)?\Z", re.ASCII)
 
 

@@ -2763,8 +2763,8 @@ components:
       additionalProperties: false
     DeadlineLifted:
       title: DeadlineLifted
-      description: The ticket no longer has its response or resolution deadline, because it was lowered to a severity
-        without that deadline. `revision` continues the revision numbers of the deadline.
+      description: The ticket's response or resolution deadline was removed, because the ticket's severity was lowered
+        to a severity that has no such deadline. The removal counts as the deadline's next `revision`.
       type: object
       properties:
         type:
@@ -2934,7 +2934,8 @@ components:
     Exact:
       title: Exact
       description: 'A credit rule: the customer gets the fee for the exact length of the downtime, multiplied by
-        `times`. Each millisecond is priced at the daily rate of its local date, divided by the length of that date.'
+        `times`. Downtime is priced as a share of the daily fee for its local date. For example, one hour on a date
+        with 24 hours earns 1/24 of that date''s fee.'
       type: object
       properties:
         rule:
@@ -4147,8 +4148,8 @@ components:
       - journal
     RepeatedMisses:
       title: RepeatedMisses
-      description: 'A condition for a late credit: `missed` first responses were missed, and their deadlines all
-        lie within `days` calendar days.'
+      description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+        deadlines were missed within `days` calendar days.'
       type: object
       properties:
         missed:

@@ -221,7 +221,7 @@ SLA = ServiceClient("sla", "GARANT_SLA_PORT", 28082, needs_token=False)
 BILLING = ServiceClient("billing", "GARANT_BILLING_PORT", 28083)
 SUPPORT = ServiceClient("support", "GARANT_SUPPORT_PORT", 28084)
 STATUS = ServiceClient("status", "GARANT_STATUS_API_PORT", 28088)
-"""The client for the status service. Like the three clients above, it names the service's default port."""
+"""The client for the status service's API for staff. By default it calls port 28088."""
 
 
 def quote_path(text: str) -> str:

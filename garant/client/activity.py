@@ -11,10 +11,16 @@ from garant.client.fields import Time
 class Activity(Answer):
     """A change that a person or a program made."""
 
-    position: str = Field(description="Sorts the changes of all services by time; `after` takes it")
+    position: str = Field(
+        description="A key that sorts the changes of all services by time. Pass it as `after` to get the "
+        "next page"
+    )
     at: Time
-    author: str | None = Field(description="A staff id; null: a program that named nobody")
-    action: str = Field(description="Such as invoice.voided")
+    author: str | None = Field(
+        description="The staff id of the person who made the change, or null if a program made it and named "
+        "no author"
+    )
+    action: str = Field(description="The kind of change, such as invoice.voided")
     subject: str | None = Field(description="The id of the object that was changed")
     account: str | None
     reason: str | None

@@ -13,7 +13,7 @@ BATCH_MOST = 20
 
 class BatchedResponse(Answer):
     status: int
-    headers: dict[str, str] = Field(description="Their names are in lower case")
+    headers: dict[str, str] = Field(description="The response headers, with their names in lower case")
     body: Any
 
 

@@ -45,15 +45,15 @@ _BRACKETS = re.compile(rb"[][{}]")
 _STRINGS = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"', re.DOTALL)
 _ESCAPED_NUL = b"\\u0000"
 _BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
-"""Single bytes for quick checks that skip slower work. Few records contain any of them, and searching for one
-byte is many times faster than searching for a sequence."""
+"""Bytes that the codec searches a record for before it runs a slower check or conversion. Few records contain
+these bytes, so the slower step can usually be skipped."""
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 _ASTRAL = re.compile(rb"[\xf0-\xf4][\x80-\xbf]{3}|\\u[dD][89abAB]\w\w\\u[dD]\w{3}")
 """Matches a character above U+FFFF in JSON, whether it is written in UTF-8 or as an escaped surrogate
 pair."""
 _QUOTING = "Invalid enum value "
-"""The prefix of the only JSON decoding error that quotes the input with `repr`, whose output depends on the
-Python version."""
+"""The start of msgspec's error message for an invalid enum value. This message needs special handling,
+because it quotes the input with `repr`, whose output depends on the Python version."""
 
 
 class Undecodable(ValueError):
@@ -67,8 +67,8 @@ class Undecodable(ValueError):
 
 
 class _Line(msgspec.Struct, kw_only=True, gc=False):
-    """A line of a replay file that can be encoded directly as a `JournalEntry`. Unlike `ReplayLine`, it keeps
-    `recorded_at` as text, which saves formatting the instant again."""
+    """A line of a replay file, in a form that is fast to convert to a journal entry. Unlike `ReplayLine`,
+    this class keeps `recorded_at` as text, so the time need not be formatted again."""
 
     recorded_at: str
     source: Source | None = None

@@ -17,11 +17,11 @@ E = TypeVar("E")
 
 
 def is_backfill(events: Sequence[object], now: int) -> bool:
-    """Whether `events` are a backfill of request counts, which should be published as a batch.
+    """Whether `events` are a backfill of old request counts, which should be published as a batch.
 
-    That is the case if at least two counts ended over an hour before `now` (ms), and no count has a batch
-    yet. Recent counts get no batch, because a batch would make them wait for an interrupted batch of another
-    target.
+    That is the case if at least two counts ended over an hour before `now` (ms), and no count belongs to a
+    batch yet. Recent counts are not batched, because they could then be delayed by an incomplete batch for
+    another target.
     """
     counts = [one for one in events if isinstance(one, RequestsCounted)]
     return sum(one.until < now - HOUR for one in counts) > 1 and not any(one.batch for one in counts)

@@ -80,5 +80,5 @@ class ReplayLine(Struct, frozen=True):
     event: Raw
     source: Source | None = None
     stated: Any = None
-    """Where the state or observation on this line came from: False if the probes measured it, and True if it
-    came from elsewhere, such as from a person. Any other value is treated as if the field were missing."""
+    """For a line with a target's state or observation: False if Garant's probes measured it, and True if
+    another source, such as a person, stated it. Any other value is treated as if the field were missing."""

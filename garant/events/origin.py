@@ -15,8 +15,8 @@ ORIGIN = "origin"
 
 
 class Origin(NamedTuple):
-    """The position, in a source stream, of the input that caused a record. If one input causes several
-    records, `step` numbers them."""
+    """Identifies the input that caused a published record, by the input's partition and offset in `stream`.
+    The stream is usually a Kafka topic. If one input causes several records, `step` numbers them."""
 
     stream: str
     partition: int

@@ -1,9 +1,9 @@
-"""Helpers for restatements. The SLA service publishes a restatement, once, if its present rules give another
-result for a month or a credit than an earlier release published.
+"""Functions for restatements. A restatement is an event that the SLA service publishes once after an upgrade,
+if the new release calculates another result for a month or a credit than an earlier release published.
 
-A restatement repeats the last revision of the month or credit, as the present rules calculate it. It is not
-part of the history or of its digest. The restatement of a credit has revision 0 and amount 0, so that no
-consumer books it as a further revision.
+A restatement repeats the last revision of the month or credit, with the newly calculated result. Restatements
+are not part of the history or of its digest. The restatement of a credit has revision 0 and amount 0, so that
+no consumer books it as a further revision.
 """
 
 from __future__ import annotations

@@ -204,8 +204,8 @@ class ResolutionMissed(Struct, frozen=True, gc=False, tag=True, tag_field="type"
 
 
 class DeadlineLifted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
-    """The ticket no longer has its response or resolution deadline, because it was lowered to a severity
-    without that deadline. `revision` continues the revision numbers of the deadline."""
+    """The ticket's response or resolution deadline was removed, because the ticket's severity was lowered to
+    a severity that has no such deadline. The removal counts as the deadline's next `revision`."""
 
     account: Id
     subscription: Id

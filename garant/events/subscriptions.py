@@ -15,8 +15,8 @@ from garant.money import Amount, format_amount
 MAX_TARGETS = 1_000
 """The maximum number of targets in one subscription."""
 MAX_PRICE = 10**14
-"""A price must be below this limit, which is in hundredths of the currency's unit. At this price, the credits
-of a hundred years still fit into a database column for amounts."""
+"""A price must be below this limit, which is in hundredths of the currency's unit. The limit ensures that
+even a hundred years of a subscription's credits fit into a database column for amounts."""
 Targets = Annotated[tuple[Id, ...], Meta(max_length=MAX_TARGETS)]
 
 MAX_PLAN = 200

@@ -36,11 +36,11 @@ than comparing it with the cached list."""
 
 
 def cut_targets(record: bytes) -> tuple[bytes, TargetList] | None:
-    """Cuts the list of targets out of a record. Returns the record with an empty list, and the decoded list.
+    """Splits an encoded record into the record with its list of targets emptied, and the decoded list.
+    Returns None if the record has no valid list in compact JSON.
 
-    Returns None if the record has no valid list in compact JSON. If the returned record decodes as an entry
-    with a `TargetsObserved` event, the list is that event's `targets`. Otherwise the caller must decode the
-    original record.
+    This function does not check the type of the event. If the emptied record does not decode as a journal
+    entry with a `TargetsObserved` event, the caller must discard the result and decode the original record.
     """
     before, _, rest = record.partition(b"[")
     names, _, after = rest.rpartition(b"]")

@@ -36,8 +36,8 @@ class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_fiel
     major: bool
     terms: _DecodedAsV1
     built_in_applied: _TrueUnlessFalse = True
-    """Whether the vendor had promised Garant's built-in terms before these terms. Garant reads this field
-    only from the first terms that it accepts."""
+    """Whether Garant's built-in terms applied to the vendor's customers before these terms took effect. The
+    field matters only in the first version of the terms that Garant accepts."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
@@ -98,8 +98,8 @@ def terms_event(
 
 
 def _as_v1(terms: Terms) -> object:
-    """Returns the fields of `terms` that remain after decoding them as `TermsV1`, or None if they are invalid
-    in that format."""
+    """Converts `terms` to the original format `TermsV1`, which drops all newer fields, and returns the result
+    as plain dicts and lists. Returns None if the terms are invalid in that format."""
     try:
         return msgspec.to_builtins(msgspec.convert(msgspec.to_builtins(terms), TermsV1))
     except msgspec.ValidationError:

@@ -17,16 +17,19 @@ MAX_CREDITS_AT_ONCE = 500
 """The most credits that one request may release or decline."""
 
 
-_REVIEW = "Why it is held whatever its amount, such as unmeasured: it rests on gaps in the monitoring"
+_REVIEW = (
+    "Why the credit is held for review whatever its amount. For example, `unmeasured` means that the credit "
+    "is based on gaps in the monitoring"
+)
 
 
 class CreditResponse(Answer):
     number: int = Field(description="Later credits have higher numbers")
     booked_at: TimeText
     status: CreditStatus = Field(
-        description="held: waits for a release; open: for the next invoice; deducted: nothing is left; "
-        "claimable: the customer has to ask for it; expired: its last day for that is over; written-off: "
-        "nothing is left, and some of it was forfeited"
+        description="held: staff must release the credit. open: the next invoice deducts it. deducted: no "
+        "amount remains. claimable: the customer must claim it first. expired: the last day for the claim "
+        "has passed. written-off: no amount remains, and some or all of the credit was forfeited"
     )
     account: str
     subscription: str
@@ -38,12 +41,27 @@ class CreditResponse(Answer):
     used: MoneyText
     settled: MoneyText
     open: MoneyText
-    held: bool = Field(description="Whether it is not deducted until somebody releases it")
+    held: bool = Field(
+        description="Whether the credit is on hold, so that invoices do not deduct it until staff release it"
+    )
     review: str | None = Field(default=None, description=_REVIEW)
-    incomplete: bool = Field(description="Not deducted, because revisions are missing or do not add up")
-    claimable: MoneyText = Field(default="0.00", description="What is not open until it is claimed")
-    claim_until: date | None = Field(default=None, description="The last day for the claim, if there is one")
-    forfeits: bool = Field(default=False, description="Whether what is left is written off at the end")
+    incomplete: bool = Field(
+        description="Whether revisions of the credit are missing or do not add up. Invoices do not deduct "
+        "such a credit"
+    )
+    claimable: MoneyText = Field(
+        default="0.00",
+        description="The amount that invoices will deduct only after the customer has claimed the credit",
+    )
+    claim_until: date | None = Field(
+        default=None,
+        description="The last day on which the customer can claim the credit, or null if there is no such "
+        "deadline",
+    )
+    forfeits: bool = Field(
+        default=False,
+        description="Whether the unused part of the credit is written off when the subscription ends",
+    )
     written_off: MoneyText = "0.00"
 
 
@@ -62,8 +80,12 @@ class LedgerEntryResponse(Answer):
     author: Annotated[str | None, IfMissing(None)] = Field(
         description="Who settled the credit by hand (a staff id)"
     )
-    document: str | None = Field(description="The other billing system's invoice that deducted it")
-    held: bool = Field(description="Whether it waits for a release, because of a daily limit")
+    document: str | None = Field(
+        description="The number of the invoice on which another billing system deducted the amount"
+    )
+    held: bool = Field(
+        description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
+    )
 
 
 class HeldCreditResponse(Answer):
@@ -72,10 +94,15 @@ class HeldCreditResponse(Answer):
     credit: str
     amount: MoneyText = Field(description="The open amount of the credit, which is held as a whole")
     currency: str
-    because: str = Field(description="The limit that it exceeds: account-day, or day (for all accounts)")
+    because: str = Field(
+        description="The daily limit that the credit exceeds: account-day (for one account) or day (for all "
+        "accounts)"
+    )
     limit: MoneyText
-    granted: MoneyText = Field(description="How much had been granted on that day before")
-    day: date = Field(description="The local date of booking")
+    granted: MoneyText = Field(
+        description="The amount that had already been granted on `day` and counted towards the limit"
+    )
+    day: date = Field(description="The local date on which the credit was booked")
     held_at: TimeText
     review: str | None = Field(default=None, description=f"{_REVIEW}. If no limit is exceeded, `limit` is 0")
 
@@ -100,22 +127,26 @@ class ClaimResponse(Answer):
     reference: str | None
     reason: str | None
     accepted: bool = Field(
-        description="false: it was recorded before the credit was granted. If it is in time, an accepted one "
-        "follows with the credit"
+        description="False if the claim was recorded before the credit was granted. If such a claim is in "
+        "time, billing adds an accepted copy of it when the credit is granted"
     )
-    made_for: str | None = Field(description="The credit that the claim named, where it was recorded before")
+    made_for: str | None = Field(
+        description="For the accepted copy of a claim that was recorded before its credit, the credit id "
+        "that the original claim named"
+    )
     author: str
     recorded_at: TimeText
 
 
 class BookedCreditResponse(CreditResponse):
     reference: str | None = Field(
-        description="Where another billing system issues the invoices: the id for its line that deducts the "
-        "credit. It stays the same until the credit is settled"
+        description="If another billing system issues the invoices, the id to use for its invoice line that "
+        "deducts the credit. The id stays the same until the credit is settled"
     )
     quiet_until: TimeText | None = Field(
         default=None,
-        description="Until when to wait before deducting it: its subscription or a credit has just changed",
+        description="Do not deduct the credit before this time, because its subscription or one of the "
+        "subscription's credits has just changed",
     )
 
 
@@ -131,7 +162,7 @@ class LinkResponse(Answer):
 
     number: int
     credit: str
-    author: str | None = Field(description="Who made it (a staff id)")
+    author: str | None = Field(description="The staff id of the person who created the link")
     created_at: TimeText
 
 
@@ -139,12 +170,17 @@ class CreditRecordResponse(BookedCreditResponse):
     entries: list[LedgerEntryResponse]
     releases: list[ReleaseResponse]
     claims: list[ClaimResponse] = Field(default_factory=list)
-    hold: HeldCreditResponse | None = Field(description="The limit that it exceeds, if it is held")
+    hold: HeldCreditResponse | None = Field(
+        description="The reason why the credit is on hold, or null if it is not on hold"
+    )
     link: LinkResponse | None
     transfer_problem: str | None = Field(
-        default=None, description="Why another billing system does not have it as it should"
+        default=None,
+        description="What went wrong in transferring the credit to another billing system, if anything",
     )
-    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
+    event: dict[str, Any] = Field(
+        description="The event of the credit's latest revision, as published on the topic sla.credits"
+    )
 
 
 class ReleasedResponse(Answer):
@@ -156,16 +192,27 @@ class DeclinedResponse(Answer):
 
 
 class LimitPreviewResponse(Answer):
-    held: list[str] = Field(description="The credits that would be held")
-    unpublished_events: int = Field(description="Changes of subscriptions that are not on Kafka yet")
+    held: list[str] = Field(
+        description="The ids of the credits that the request's `revisions` would put on hold"
+    )
+    unpublished_events: int = Field(
+        description="The number of subscription changes that billing has not published to Kafka yet"
+    )
     payable: dict[str, str] = Field(
         default={},
-        description="By credit, how much the `conditions` would make payable; below zero, no longer",
+        description="For each credit id, the amount that the request's `conditions` would make payable. A "
+        "negative amount would no longer be payable",
     )
     unclaimed: dict[str, str | None] = Field(
-        default={}, description="For each of them: claimable, expired, or null if it waits for no claim"
+        default={},
+        description="The claim status that each credit in `payable` would have: claimable, expired, or null "
+        "if the credit would not wait for a claim",
     )
-    deducted: dict[str, str] = Field(default={}, description="By lowered credit, what the customer has had")
+    deducted: dict[str, str] = Field(
+        default={},
+        description="For each credit that the request would lower, the amount that the customer has already "
+        "received",
+    )
 
 
 LIST_CREDITS = Endpoint("GET", "/credits", list[BookedCreditResponse])

@@ -11,13 +11,15 @@ class SwitchResponse(Answer):
     on: bool = False
     changed_at: TimeText | None = None
     author: str | None = None
-    waiting: int = Field(description="How many accounts are queued")
+    waiting: int = Field(description="The number of accounts that are queued for this kind of email")
 
 
 class CustomerEmailsResponse(Answer):
-    statements: SwitchResponse = Field(description="The statement after each month")
+    statements: SwitchResponse = Field(
+        description="Whether customers are emailed their statement after each month"
+    )
     credits: SwitchResponse = Field(
-        description="An email when credits are approved, revised or to be claimed"
+        description="Whether customers are emailed when a credit is approved, is revised or must be claimed"
     )
 
 

@@ -117,7 +117,9 @@ class Party(Answer):
     country: Annotated[str, AfterValidator(_check_country)] = "CH"
     vat_number: VatNumber = ""
     state: TextLine = Field(
-        default="", exclude_if=lambda state: not state, description="Or province; absent if there is none"
+        default="",
+        exclude_if=lambda state: not state,
+        description="The state or province. The field is left out if the address has none",
     )
 
 
@@ -146,7 +148,8 @@ class StoredCustomer(Customer):
     printed_as: dict[str, str] = Field(
         default={},
         exclude_if=lambda fields: not fields,
-        description="How PDFs print the fields whose script their font lacks; absent if there are none",
+        description="The text that PDFs print for each field whose script the PDF font lacks. Left out if "
+        "the font can print every field",
     )
 
 
@@ -156,7 +159,9 @@ class CustomerNameResponse(Answer):
 
 
 class VatRateResponse(Answer):
-    percent: str | None = Field(description="null: invoices have no VAT, wherever the customer is")
+    percent: str | None = Field(
+        description="The VAT rate in percent, or null if invoices have no VAT for customers in any country"
+    )
 
 
 LIST_CUSTOMERS = Endpoint("GET", "/customers", list[CustomerNameResponse])

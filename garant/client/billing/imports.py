@@ -19,11 +19,20 @@ class RowResponse(Answer):
     subscription: str
     account: str
     is_new: bool
-    changes: list[dict[str, Any]] = Field(description="Each with column, before and after")
-    problems: list[dict[str, Any]] = Field(description="Each with code, column and values")
-    warnings: list[dict[str, Any]] = Field(description="What is not applied; like problems")
+    changes: list[dict[str, Any]] = Field(
+        description="The values that the import changes. Each entry has `column`, `before` and `after`"
+    )
+    problems: list[dict[str, Any]] = Field(
+        description="The errors that prevent importing the row. Each entry has `code`, `column` and `values`"
+    )
+    warnings: list[dict[str, Any]] = Field(
+        description="Findings that do not prevent importing the row, such as a value that is not applied. "
+        "The entries have the same form as in `problems`"
+    )
     price: dict[str, str] | None = Field(
-        default=None, description="The amount, currency and term after the import; null if it is refused"
+        default=None,
+        description="The subscription's `amount`, `currency` and billing period (`term`) after the import, "
+        "or null if the row is rejected",
     )
 
 
@@ -32,14 +41,17 @@ class CheckedResponse(Answer):
 
 
 class PreviewResponse(CheckedResponse):
-    invoices: list[dict[str, Any]] = Field(description="The invoices and credit notes that would follow")
-    events: list[str] = Field(description="What would be published, as JSON")
+    invoices: list[dict[str, Any]] = Field(
+        description="The invoices and credit notes that billing would issue after the import"
+    )
+    events: list[str] = Field(description="The JSON of each event that the import would publish")
 
 
 class ImportedResponse(CheckedResponse):
     handover: str | None = Field(
-        description="Billing hands `contacts` to support within a minute, unless the caller does that and "
-        "deletes /contact-handovers/HANDOVER"
+        description="The id of the pending handover of `contacts` to the support service. Billing sends the "
+        "contacts within a minute, unless the caller sends them itself and deletes "
+        "/contact-handovers/HANDOVER"
     )
     contacts: list[dict[str, str]]
 
@@ -51,11 +63,15 @@ class WaitingResponse(Answer):
     subscription: str
     account: str
     imported_on: date
-    terms: int = Field(description="How many; each would get an invoice")
+    terms: int = Field(
+        description="The number of billing periods that wait for approval. Each would get its own invoice"
+    )
     term_start: date
-    term_end: date = Field(description="The first date after the last of them")
+    term_end: date = Field(description="The first date after the last waiting billing period")
     currency: str
-    total: MoneyText = Field(description="The sum of their invoices, with VAT and before credits")
+    total: MoneyText = Field(
+        description="The sum of the invoices for the waiting billing periods, with VAT and before credits"
+    )
 
 
 class CurrencyTotal(Answer):
@@ -77,9 +93,19 @@ class ColumnMapping(Answer):
     same `headers`."""
 
     headers: list[str]
-    columns: dict[str, str] = Field(description='The field by header, where it is not guessed; "" ignores it')
-    price_per: str = Field(description='"seat", "subscription", or "" if nobody has said')
-    values: dict[str, dict[str, str]] = Field(default={}, description="By field, what a typed value means")
+    columns: dict[str, str] = Field(
+        description='Maps a column header to the field that the person chose in place of Garant\'s guess. "" '
+        "means that the column is ignored"
+    )
+    price_per: str = Field(
+        description='Whether the sheet\'s prices are per "seat" or per "subscription", or "" if nobody has '
+        "chosen yet"
+    )
+    values: dict[str, dict[str, str]] = Field(
+        default={},
+        description="For each field, maps a value as it is written in the sheet to the value that is "
+        "imported",
+    )
     date_order: Literal["day-first", "month-first"] | None = None
 
 

@@ -17,7 +17,9 @@ class InvoiceLineResponse(Answer):
     credit: str | None
     cause: str | None
     period: str | None
-    vat_percent: str | None = Field(description="null where the line is not subject to VAT")
+    vat_percent: str | None = Field(
+        description="The VAT rate in percent, or null if the line is not subject to VAT"
+    )
 
 
 class VatResponse(Answer):
@@ -29,18 +31,23 @@ class VatResponse(Answer):
 class DraftResponse(Answer):
     subscription: str
     term_start: date
-    term_end: date = Field(description="The first date after the term")
+    term_end: date = Field(description="The first date after the billing period")
     is_final: bool = Field(
         default=False,
-        description="Whether it is a final invoice, for a price rise that no other invoice follows. It has "
-        "no fee, and both dates of its term are the subscription's `ends_on`",
+        description="Whether this is a final invoice, which charges a price rise that no later invoice "
+        "would charge. A final invoice has no fee, and its `term_start` and `term_end` both equal the "
+        "subscription's `ends_on`",
     )
     currency: str
-    lines: list[InvoiceLineResponse] = Field(description="Without VAT")
+    lines: list[InvoiceLineResponse] = Field(
+        description="The lines of the invoice, with amounts that exclude VAT"
+    )
     vat: list[VatResponse] = Field(description="The VAT of each rate. Lines and VAT add up to the total")
     total: MoneyText
     carried_over: MoneyText = Field(description="Credit that is left for the next invoice")
-    held: MoneyText = Field(description="Credit on hold: not deducted until it is released")
+    held: MoneyText = Field(
+        description="The amount of credit that is on hold, and is not deducted until staff release it"
+    )
 
 
 class InvoiceResponse(DraftResponse):
@@ -48,46 +55,72 @@ class InvoiceResponse(DraftResponse):
     account: str
     issued_on: date
     issued_at: TimeText
-    due_on: date | None = Field(description="null where there was no seller's file; see has_pdf")
-    has_pdf: bool = Field(description="Whether customers can pay it as it is, with the PDF that they get")
+    due_on: date | None = Field(
+        description="The date on which payment is due, or null if the invoice was issued without the "
+        "seller's details and therefore has no PDF"
+    )
+    has_pdf: bool = Field(description="Whether the invoice has a PDF that the customer can pay from")
     language: str
-    author: str | None = Field(description="Who had it issued (a staff id); null: nobody had to")
+    author: str | None = Field(
+        description="The staff id of the person who requested the invoice, or null if billing issued it "
+        "automatically"
+    )
     voided_at: TimeText | None
     void_reason: str | None
     voided_by: str | None
     replaced_by: str | None = Field(description="The number of the invoice that replaces this one")
-    credit_note: str | None = Field(description="What the customer got because it was voided")
+    credit_note: str | None = Field(
+        description="The number of the credit note that the customer got when this invoice was voided"
+    )
     emailed_at: TimeText | None = Field(
-        description="When support got the email with it, to send it; null again if that did not arrive"
+        description="When billing handed the invoice's email to the support service for sending. Reset to "
+        "null if the email could not be delivered"
     )
     email_problem: str | None = Field(
-        description="Why there is no email: no-address, no-pdf (a character cannot be printed), "
-        "forgotten (the customer was), `refused: ...` (by support), bounced, undeliverable (the mail server "
-        "refused it for good), or cancelled (staff gave it up)"
+        description="Why the invoice was not emailed: no-address, no-pdf (a character cannot be printed), "
+        "forgotten (the customer's details were erased), `refused: ...` (the support service rejected the "
+        "email), bounced, undeliverable (the mail server rejected it permanently), or cancelled (staff gave "
+        "up sending it)"
     )
 
 
 class PendingInvoiceResponse(DraftResponse):
     account: str
-    uninvoiced_terms: int = Field(description="How many terms have begun and are not invoiced yet")
-    needs_approval: bool = Field(
-        description="Whether it is issued only on request, because there are more than two, or because "
-        "it is a final invoice that was voided before"
+    uninvoiced_terms: int = Field(
+        description="The number of billing periods that have begun and are not invoiced yet"
     )
-    waits_for_month: str | None = Field(description="The month before, whose credits are not known yet")
-    issue_at: TimeText = Field(description="When it is issued without waiting for that month")
+    needs_approval: bool = Field(
+        description="Whether staff must approve the invoice, because more than two billing periods are "
+        "uninvoiced, or because it is a final invoice and an earlier final invoice was voided"
+    )
+    waits_for_month: str | None = Field(
+        description="The month, such as 2027-01, that must close first so that the invoice can deduct its "
+        "credits. Null if the invoice waits for no month"
+    )
+    issue_at: TimeText = Field(
+        description="The time at which the invoice stops waiting for the month in `waits_for_month`"
+    )
     not_before: TimeText | None = Field(
-        default=None, description="Until when a final invoice waits, so that it can be waived"
+        default=None,
+        description="The earliest time at which a final invoice is issued. The delay lets staff waive the "
+        "charge",
     )
     quiet_until: TimeText | None = Field(
-        default=None, description="Until when it waits, because the subscription or a credit has just changed"
+        default=None,
+        description="The invoice is delayed until this time, because its subscription or a credit has just "
+        "changed",
     )
-    blocked_by: str | None = Field(description="What somebody must complete first, such as an address")
+    blocked_by: str | None = Field(
+        description="What staff must complete before the invoice can be issued, such as the customer's "
+        "address"
+    )
     needs_void: bool = Field(
-        default=False, description="Whether a final invoice waits for another one to be voided"
+        default=False,
+        description="Whether this is a final invoice that cannot be issued until staff void another invoice",
     )
     needs_invoice_from: bool = Field(
-        description="Whether somebody must say from when it is invoiced: it was restored from Kafka"
+        description="Whether staff must set the date from which the subscription is invoiced, because the "
+        "subscription was restored from Kafka"
     )
 
 
@@ -122,7 +155,10 @@ class IssuedResponse(Answer):
 
 
 class WaivedResponse(Answer):
-    waived: MoneyText = Field(description="Without VAT; 0.00 where it was waived before")
+    waived: MoneyText = Field(
+        description="The amount that this request waived, without VAT. It is 0.00 if the price rises were "
+        "already waived"
+    )
 
 
 class VoidedResponse(Answer):
@@ -137,10 +173,13 @@ class CreditNoteResponse(Answer):
     number: str
     subscription: str
     account: str
-    invoice: str | None = Field(description="The voided invoice; null: for what was left at the end")
+    invoice: str | None = Field(
+        description="The number of the voided invoice, or null if the credit note is for credit that was "
+        "left when the subscription ended"
+    )
     issued_on: date
     currency: str
-    total: MoneyText = Field(description="What the customer gets, with VAT")
+    total: MoneyText = Field(description="The amount that the customer gets, with VAT")
 
 
 class UndeliveredResponse(Answer):
@@ -151,18 +190,21 @@ class UndeliveredResponse(Answer):
     currency: str
     total: MoneyText
     problem: str = Field(
-        description="bounced, undeliverable (the mail server refused it for good), or `refused: ...` (the "
-        "support service did)"
+        description="Why the email was not delivered: bounced, undeliverable (the mail server rejected it "
+        "permanently), or `refused: ...` (the support service rejected it)"
     )
 
 
 class ResentResponse(Answer):
     number: str
-    to: str = Field(description="The address that the customer has now")
+    to: str = Field(description="The customer's current email address, to which the document is sent")
 
 
 class InvoiceHold(Answer):
-    last_number: str = Field(description="The highest that billing knows, without a prefix; may be empty")
+    last_number: str = Field(
+        description="The highest invoice number that billing has on record as used, without the seller's "
+        "prefix. Empty if there is none"
+    )
 
 
 LIST_INVOICES = Endpoint("GET", "/invoices", list[InvoiceResponse])

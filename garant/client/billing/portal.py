@@ -22,15 +22,19 @@ class OwnSubscription(Answer):
     currency: str
     term: str
     starts_on: date
-    ends_on: date | None = Field(description="The first date after it")
+    ends_on: date | None = Field(
+        description="The first date after the subscription, or null if it has no end date"
+    )
 
 
 class OwnAccount(Answer):
     account: str
-    name: str | None = Field(description="The customer's; null without billing details")
-    seller: str | None = Field(description="The seller's name; null where there is none")
+    name: str | None = Field(description="The customer's name, or null if the account has no billing details")
+    seller: str | None = Field(description="The seller's name, or null if no seller is set up")
     zone: str
-    issues_invoices: bool = Field(description="false: the customer gets the invoices from another system")
+    issues_invoices: bool = Field(
+        description="Whether Garant issues the invoices. If false, the customer gets them from another system"
+    )
     subscriptions: list[OwnSubscription]
 
 
@@ -45,7 +49,7 @@ class OwnInvoice(Answer):
     total: MoneyText
     due_on: date | None = None
     term_start: date | None = None
-    term_end: date | None = Field(default=None, description="The first date after the term")
+    term_end: date | None = Field(default=None, description="The first date after the billing period")
     is_void: bool = False
     replaced_by: str | None = None
     invoice: str | None = Field(default=None, description="The voided invoice that a credit note is for")
@@ -75,15 +79,22 @@ class OwnEntry(Answer):
     booked_at: TimeText
     revision: int | None
     total: MoneyText | None
-    invoice: str | None = Field(description="One that has a PDF here")
-    document: str | None = Field(description="The other billing system's invoice")
+    invoice: str | None = Field(
+        description="The number of the invoice that the entry belongs to. Null unless the portal has a PDF "
+        "of that invoice"
+    )
+    document: str | None = Field(
+        description="The number of the invoice on which another billing system deducted the amount"
+    )
 
 
 class OwnCreditRecord(OwnCredit):
     entries: list[OwnEntry]
     claimed_on: date | None
     claimed_at: TimeText | None = Field(description="When the claim was recorded")
-    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
+    event: dict[str, Any] = Field(
+        description="The event of the credit's latest revision, as published on the topic sla.credits"
+    )
 
 
 GET_OWN_ACCOUNT = Endpoint("GET", "/portal/accounts/{account}", OwnAccount)

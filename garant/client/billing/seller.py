@@ -43,9 +43,8 @@ class RateFrom(Answer):
 
 
 def _own_rates(rates: tuple[RateFrom, ...], info: ValidationInfo) -> tuple[RateFrom, ...]:
-    """Sorts the VAT rates by date, and removes the Swiss rates if the seller is outside Switzerland and
-    Liechtenstein. Such a seller has the Swiss rates only as the default, or from before a change of country.
-    """
+    """Sorts the VAT rates by date. For a seller outside Switzerland and Liechtenstein it also removes the
+    Swiss rates, which can only be left over from the field's default or from an earlier country."""
     if info.data.get("country") not in SWISS:
         rates = tuple(one for one in rates if one.model_dump(mode="json") not in SWISS_RATES)
     return tuple(sorted(rates, key=lambda rate: rate.since))
@@ -55,8 +54,8 @@ class Seller(Party):
     """The details of the company that issues the invoices: its address, tax numbers and bank accounts."""
 
     vat_number: VatNumber = Field()
-    """The seller's VAT number, or "" if the seller is not registered for VAT. `charges_vat` says whether
-    invoices have VAT. The field may be omitted only if `charges_no_tax` or `tax_number` is set."""
+    """The seller's VAT number, or "" if the seller is not registered for VAT. The field is required, unless
+    `charges_no_tax` or `tax_number` is set."""
     accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(default={})
     """The seller's IBAN for each currency. The IBAN for CHF may be a QR-IBAN. Monthly statements need no
     IBAN."""
@@ -128,8 +127,9 @@ class Seller(Party):
     def check_account(self, currency: str, issued_on: date | None = None) -> None:
         """Raises ValueError unless customers can pay into the seller's account for `currency`.
 
-        A QR-IBAN is for CHF only, with one exception. An existing QR-IBAN for EUR is accepted if `issued_on`
-        is given and an invoice of that date is due before `EUR_QR_IBAN_ENDS`.
+        A QR-IBAN is valid only for CHF. As an exception, a QR-IBAN for EUR is accepted for an invoice that is
+        issued on `issued_on` and is due before `EUR_QR_IBAN_ENDS`. Without `issued_on`, the exception does
+        not apply.
         """
         if not is_qr_iban(self.account_for(currency)) or currency == "CHF":
             return
@@ -141,43 +141,84 @@ class Seller(Party):
 class IssuerChoice(Answer):
     model_config = ConfigDict(extra="forbid")
 
-    invoiced_here: bool = Field(description="false: another system issues the invoices")
+    invoiced_here: bool = Field(
+        description="True if Garant issues the invoices, and false if another system issues them"
+    )
 
 
 class SellerResponse(Answer):
-    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
-    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
-    problem: str | None = Field(description="Why the seller cannot be used")
-    is_required: bool = Field(description="Whether invoices wait until there is a seller")
-    invoiced_here: bool = Field(description="false: another system issues the invoices")
-    changed_at: str | None = Field(description="When it was stored")
-    author: str | None = Field(description="Who stored it")
-    can_switch: bool = Field(default=False, description="false: a variable says who issues the invoices")
-    keeps_swiss_vat: bool = Field(default=False, description="Though abroad, until it has its own rates")
+    seller: Seller | None = Field(
+        description="The seller's details, or null if none are set or if they have a `problem`"
+    )
+    source: Literal["file", "database"] | None = Field(
+        description="Where the seller's details come from, or null if none are set. A file takes precedence "
+        "over the database"
+    )
+    problem: str | None = Field(
+        description="Why the seller's details cannot be used, or null if nothing is wrong"
+    )
+    is_required: bool = Field(
+        description="Whether billing issues no invoices until the seller's details are set"
+    )
+    invoiced_here: bool = Field(
+        description="True if Garant issues the invoices, and false if another system issues them"
+    )
+    changed_at: str | None = Field(description="When the seller's details were last saved in the database")
+    author: str | None = Field(description="The staff id of the person who last saved the seller's details")
+    can_switch: bool = Field(
+        default=False,
+        description="Whether staff can change `invoiced_here`. False if an environment variable sets it",
+    )
+    keeps_swiss_vat: bool = Field(
+        default=False,
+        description="Whether the seller is outside Switzerland and Liechtenstein, but still charges the "
+        "Swiss VAT that an earlier release applied. This lasts until the seller enters its own VAT rates",
+    )
 
 
 class IbanChange(Answer):
-    at: Time = Field(description="When it was stored, or found in the file")
-    author: str | None = Field(description="A staff id; null: a program, or the file")
+    at: Time = Field(description="When the change was saved, or was detected in the seller's file")
+    author: str | None = Field(
+        description="The staff id of the person who made the change, or null if a program made it or the "
+        "seller's file changed"
+    )
     source: Literal["file", "database"]
-    currency: str = Field(description="Empty: `old` and `new` are the payment instructions")
+    currency: str = Field(
+        description="The currency of the bank account. If it is empty, `old` and `new` hold the payment "
+        "instructions, not IBANs"
+    )
     old: str | None
-    new: str | None = Field(description="null: the account was removed")
+    new: str | None = Field(
+        description="The new IBAN or payment instructions, or null if the bank account was removed"
+    )
 
 
 class SellerPreviewResponse(Answer):
-    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
+    invoices: int = Field(
+        description="The number of invoices that billing would issue automatically once the seller is "
+        "saved, for billing periods that have already begun"
+    )
     credit_notes: int
-    emails: int = Field(description="How many of both are emailed")
-    blocked: int = Field(description="How many subscriptions still get no invoice")
+    emails: int = Field(description="How many of the `invoices` and `credit_notes` would be emailed")
+    blocked: int = Field(
+        description="The number of subscriptions that would still get no invoice, for example because an "
+        "address is missing"
+    )
     problem: str = Field(
-        default="", exclude_if=lambda text: not text, description="Why domestic invoices would wait"
+        default="",
+        exclude_if=lambda text: not text,
+        description="Why invoices to customers in the seller's own country could not be issued",
     )
 
 
 class CurrenciesResponse(Answer):
-    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
-    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+    currency: str | None = Field(
+        description="The installation's default currency. Null if the profile sets none, and no currency or "
+        "several currencies are in use"
+    )
+    in_use: list[str] = Field(
+        description="The currencies of the subscriptions and of the seller's bank accounts"
+    )
 
 
 GET_SELLER = Endpoint("GET", "/seller", SellerResponse)

@@ -23,14 +23,20 @@ class CreditPart(Answer):
 
     outcome: Outcome
     amount: Money
-    document: str | None = Field(default=None, description="The invoice that deducted it, or took it back")
-    claim_until: date | None = Field(default=None, description="Null where it can be claimed at any time")
+    document: str | None = Field(
+        default=None, description="The number of the invoice that deducted this amount, or charged it back"
+    )
+    claim_until: date | None = Field(
+        default=None,
+        description="The last day on which the customer can claim this amount, or null if there is no such "
+        "deadline",
+    )
 
 
 class CreditRevision(Answer):
     revision: int
     booked_on: date
-    amount: Money = Field(description="By how much it changed the credit")
+    amount: Money = Field(description="The amount by which this revision changed the credit")
 
 
 class StatementCredit(Answer):
@@ -42,11 +48,15 @@ class StatementCredit(Answer):
     cause: str
     period: str
     is_of_month: bool = Field(
-        description="False: it is for other time, and was booked or revised in the month"
+        description="Whether the credit is for the statement's month. If false, the credit is for another "
+        "period, and is listed because it was booked or revised in this month"
     )
     currency: str
     total: Money
-    is_under_review: bool = Field(description="The total is not approved")
+    is_under_review: bool = Field(
+        description="Whether the total is not approved yet, such as when the credit is on hold or revisions "
+        "are missing"
+    )
     revisions: list[CreditRevision]
     parts: list[CreditPart]
     calculation: dict[str, Any] = Field(default={}, exclude=True)
@@ -57,21 +67,34 @@ class Statement(Answer):
 
     account: str
     month: str
-    provisional: bool = Field(description="The month is not over, or not closed")
+    provisional: bool = Field(
+        description="Whether the figures are provisional, because the month has not ended or is not closed "
+        "yet"
+    )
     zone: str
     as_of: Time
-    language: Language = Field(description="The customer's")
+    language: Language = Field(description="The customer's language")
     subscriptions: list[SubscriptionMonth]
     responses: list[FirstResponse]
-    late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
-    subjects: dict[str, str] | None = Field(description="By ticket; null where support did not answer")
+    late_facts: list[LateFact] = Field(
+        default=[], description="The late facts that affect this month or were recorded in this month"
+    )
+    subjects: dict[str, str] | None = Field(
+        description="The subject of each ticket, by ticket id. Null if the support service did not respond"
+    )
     credits: list[StatementCredit]
-    has_unbooked_credit: bool = Field(description="A credit for the month is in the quarantine")
+    has_unbooked_credit: bool = Field(
+        description="Whether a credit for this month is quarantined, and is therefore not booked in the "
+        "ledger"
+    )
 
 
 class ListedStatement(Answer):
     month: str
-    provisional: bool = Field(description="The month is not over, or not closed")
+    provisional: bool = Field(
+        description="Whether the figures are provisional, because the month has not ended or is not closed "
+        "yet"
+    )
 
 
 LIST_STATEMENTS = Endpoint("GET", "/accounts/{account}/statements", list[ListedStatement])

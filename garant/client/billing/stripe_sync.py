@@ -23,26 +23,44 @@ class ProductSla(Answer):
 class StripeProduct(Answer):
     product: str
     name: str
-    subscriptions: int = Field(description="How many have it, and have not ended")
-    sla: ProductSla | None = Field(description="null: nobody has decided yet")
+    subscriptions: int = Field(
+        description="The number of Stripe subscriptions that include this product and have not ended"
+    )
+    sla: ProductSla | None = Field(
+        description="The SLA settings for this product, or null if staff have not chosen them yet"
+    )
 
 
 class StripeSync(Answer):
     state: Literal["unavailable", "off", "preview", "following"] = Field(
-        description="unavailable: GARANT_BILLING_INVOICED_BY is not stripe"
+        description="The state of the synchronisation. `unavailable` means that GARANT_BILLING_INVOICED_BY "
+        "is not `stripe`"
     )
-    is_busy: bool = Field(default=False, description="Whether a comparison or its changes are under way")
+    is_busy: bool = Field(
+        default=False,
+        description="Whether billing is comparing its subscriptions with Stripe's, or is applying the "
+        "differences",
+    )
     read_at: TimeText | None = None
     compared_at: TimeText | None = None
-    problem: str | None = Field(default=None, description="Why the last round failed")
-    unmapped: dict[str, int] = Field(default={}, description="How many subscriptions wait, by reason")
+    problem: str | None = Field(
+        default=None, description="Why the last attempt to synchronise failed, or null if it succeeded"
+    )
+    unmapped: dict[str, int] = Field(
+        default={},
+        description="The number of Stripe subscriptions that cannot be synchronised yet, for each reason",
+    )
 
 
 class PendingSubscription(RowResponse):
-    name: str = Field(description="The customer's")
+    name: str = Field(description="The customer's name")
     has_sla: bool
-    events: list[str] = Field(description="What would be published, as JSON")
-    contacts: list[dict[str, str]] = Field(description="What support would get")
+    events: list[str] = Field(
+        description="The JSON of each event that synchronising this subscription would publish"
+    )
+    contacts: list[dict[str, str]] = Field(
+        description="The contacts that billing would send to the support service"
+    )
 
 
 GET_STRIPE_SYNC = Endpoint("GET", "/stripe", StripeSync)

@@ -21,7 +21,10 @@ class DependentResponse(Answer):
 class TargetDependentsResponse(Answer):
     target: str
     count: int
-    subscriptions: list[DependentResponse] = Field(description="The first 20, or `limit`, by id")
+    subscriptions: list[DependentResponse] = Field(
+        description="The subscriptions that depend on the target, sorted by id. At most `limit` are listed, "
+        "by default 20"
+    )
 
 
 class ComingChange(Answer):
@@ -40,7 +43,9 @@ class PlanResponse(Answer):
 
 
 class PromiseResponse(Answer):
-    promised_percent: str | None = Field(description="The uptime promised; null: none is")
+    promised_percent: str | None = Field(
+        description="The promised uptime in percent, or null if no uptime is promised"
+    )
 
 
 class SubscriptionResponse(Answer):
@@ -51,16 +56,26 @@ class SubscriptionResponse(Answer):
     subscription: str
     deployment: str
     targets: list[str]
-    price: str = Field(description="The price of a term today, or on the first day if that is to come")
+    price: str = Field(
+        description="The current price for one billing period. For a subscription that has not started, the "
+        "price on its first day"
+    )
     currency: str
     term: str
     starts_on: date
     ends_on: date | None
     language: str
-    coming: list[ComingChange] = Field(description="What will change, the next first")
-    plan: str | None = Field(default=None, description="null: the base of the terms")
-    plan_unknown: bool = Field(default=False, description="The terms lack `plan`, so their base applies")
-    promised_percent: str | None = Field(default=None, description="The uptime promised; null: none is")
+    coming: list[ComingChange] = Field(description="The scheduled changes, the earliest first")
+    plan: str | None = Field(
+        default=None, description="The name of the plan, or null if the base terms apply"
+    )
+    plan_unknown: bool = Field(
+        default=False,
+        description="Whether the terms have no plan with the name in `plan`. The base terms then apply",
+    )
+    promised_percent: str | None = Field(
+        default=None, description="The promised uptime in percent, or null if no uptime is promised"
+    )
 
 
 class SubscriptionSummary(Answer):
@@ -91,8 +106,8 @@ class PeriodResponse(Answer):
 
     measured_ms: int
     down_ms: int
-    uptime_percent: str | None = Field(description="null where nothing was measured")
-    met: bool | None = Field(description="Whether the promise was kept")
+    uptime_percent: str | None = Field(description="The uptime in percent, or null if nothing was measured")
+    met: bool | None = Field(description="Whether the uptime promise was met")
 
 
 class QuarterResponse(PeriodResponse):
@@ -109,21 +124,41 @@ class MonthResponse(Answer):
     subscription: str
     month: Annotated[str, BeforeValidator(lambda day: f"{day:%Y-%m}")]
     revision: int
-    measured_ms: int = Field(description="Without excluded time, unless the terms count that as up")
+    measured_ms: int = Field(
+        description="The measured time. It omits excluded time, such as maintenance, unless the terms count "
+        "that time as uptime"
+    )
     down_ms: int
-    uptime_percent: str | None = Field(description="null where nothing was measured")
-    met: bool | None = Field(description="Whether the promise was kept; null also in a longer `period`")
+    uptime_percent: str | None = Field(description="The uptime in percent, or null if nothing was measured")
+    met: bool | None = Field(
+        description="Whether the uptime promise was met. Null if nothing was measured, or if the promise is "
+        "for a quarter or a year"
+    )
     terms: str = Field(description="The version of the terms that the month is judged by")
-    quarter: QuarterResponse | None = Field(default=None, description="Only on the last month of a quarter")
-    year: YearResponse | None = Field(default=None, description="Only on the last month of a year")
-    period: PeriodLength = Field(default="month", description="The period in which the month is judged")
+    quarter: QuarterResponse | None = Field(
+        default=None,
+        description="The uptime of the whole quarter. Set only on a quarter's last month, if uptime is "
+        "promised by quarter",
+    )
+    year: YearResponse | None = Field(
+        default=None,
+        description="The uptime of the whole year. Set only on a year's last month, if uptime is promised "
+        "by year",
+    )
+    period: PeriodLength = Field(
+        default="month",
+        description="Whether the uptime promise that covers this month is for a month, a quarter or a year",
+    )
 
 
 class QuotaWarningResponse(Answer):
     account: str
     subscription: str
     year_starts_on: date
-    kind: str = Field(description="warned: use rose above a threshold; restored: it fell below it again")
+    kind: str = Field(
+        description="warned: the use of the support quota rose above a warning threshold. restored: the use "
+        "fell below that threshold again"
+    )
     percent: int
     used_minutes: int
     quota_minutes: int
@@ -131,8 +166,9 @@ class QuotaWarningResponse(Answer):
 
 
 class QuotaMismatchResponse(Answer):
-    """A warning that the support quota of the terms seems meant for another currency. With one support hour
-    for each `per_hour` of the price, `annual_price` would include `hours` support hours."""
+    """A warning that the support quota in the terms seems to be meant for another currency. The fields give
+    an example: the terms include one support hour for each `per_hour` of the price, so a subscription that
+    costs `annual_price` would get `hours` support hours."""
 
     currency: str
     annual_price: str
@@ -141,7 +177,10 @@ class QuotaMismatchResponse(Answer):
 
 
 class TakenIdsResponse(Answer):
-    accounts: list[str] = Field(description="Those that have a subscription or billing details")
+    accounts: list[str] = Field(
+        description="The account ids that are already in use, because they have a subscription or billing "
+        "details"
+    )
     subscriptions: list[DependentResponse]
 
 
@@ -153,7 +192,9 @@ class RegionResponse(Answer):
     currency: str = ""
     language: str = ""
     zone: str = ""
-    is_new: bool = Field(default=False, description="Whether there are neither terms nor subscriptions yet")
+    is_new: bool = Field(
+        default=False, description="Whether the installation has no terms and no subscriptions yet"
+    )
 
 
 GET_REGION = Endpoint("GET", "/region", RegionResponse)

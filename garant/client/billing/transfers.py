@@ -12,19 +12,29 @@ class TransferResponse(Answer):
     """A credit that another billing system is to deduct."""
 
     number: int
-    reference: str = Field(description="What the other system knows the credit by: its id and revision")
+    reference: str = Field(
+        description="The id under which the other billing system stores the credit. It consists of the "
+        "credit's id and revision"
+    )
     account: str
     subscription: str
     credit: str
     amount: MoneyText
     currency: str
-    document: str | None = Field(description="The number of the invoice or credit note that deducted it")
-    problem: str | None = Field(description="Why the other system does not have it as it should")
+    document: str | None = Field(
+        description="The number of the invoice or credit note that deducted the credit"
+    )
+    problem: str | None = Field(
+        description="What went wrong in transferring the credit to the other billing system, if anything"
+    )
     changed_at: TimeText
 
 
 class RetriedResponse(Answer):
-    transfers: int = Field(description="How many the other system is asked about in the next round")
+    transfers: int = Field(
+        description="The number of transfers that billing will check with the other billing system in its "
+        "next run"
+    )
 
 
 LIST_TRANSFERS = Endpoint("GET", "/transfers", list[TransferResponse])

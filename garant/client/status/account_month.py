@@ -31,12 +31,21 @@ class Uptime(Figures):
     excluded_ms: int
     unmeasured_ms: int
     measured_ms: int
-    down_ms: int = Field(description="What counts under the terms")
-    uptime_percent: str | None = Field(description="Null where nothing was measured")
+    down_ms: int = Field(description="The downtime that counts under the terms")
+    uptime_percent: str | None = Field(description="The uptime in percent, or null if nothing was measured")
     target_percent: str
-    met: bool | None = Field(description="Null while the period is open, and in a month of a longer period")
-    failed_requests_ms: int = Field(default=0, description="The part of down_ms that is in no outage")
-    out_of_service_ms: int = Field(default=0, description="The part of window_ms that whole_period adds")
+    met: bool | None = Field(
+        description="Whether the uptime target was met. Null until the period is closed, and for a month "
+        "whose uptime is promised by quarter or year"
+    )
+    failed_requests_ms: int = Field(
+        default=0, description="The part of `down_ms` that comes from failed requests and not from an outage"
+    )
+    out_of_service_ms: int = Field(
+        default=0,
+        description="The part of `window_ms` before the subscription started or after it ended. Only terms "
+        "with `whole_period` include this time, and count it as uptime",
+    )
 
 
 class Outage(Figures):
@@ -47,9 +56,14 @@ class Outage(Figures):
     ends_at: Time
     is_ongoing: bool
     down_ms: int
-    counted_ms: int = Field(description="What counts in this month, after the terms' minimum and step")
-    targets: list[str] = Field(description="Those that were down")
-    is_corrected: bool = Field(description="A person stated some of it, or where it begins or ends")
+    counted_ms: int = Field(
+        description="The downtime that this outage adds to the month, after applying the minimum outage "
+        "length and the rounding step of the terms"
+    )
+    targets: list[str] = Field(description="The ids of the targets that were down during the outage")
+    is_corrected: bool = Field(
+        description="Whether a correction covers part of the outage, or has moved its start or end"
+    )
 
 
 class CorrectedTime(Figures):
@@ -75,7 +89,7 @@ class Quota(Figures):
     """A subscription year's support quota, with the work up to the end of the month."""
 
     starts_on: date
-    ends_on: date = Field(description="The first date after it")
+    ends_on: date = Field(description="The first date after the subscription year")
     quota_minutes: int
     used_minutes: int
     work: list[Work]
@@ -87,8 +101,11 @@ class TerminationRight(Figures):
 
     missed: int
     of: int
-    below_percent: str | None = Field(description="Null: each period's own target")
-    periods: list[str] = Field(description="Those that were below it, the oldest first")
+    below_percent: str | None = Field(
+        description="The uptime below which a period counts as missed. Null means that each period's own "
+        "uptime target applies"
+    )
+    periods: list[str] = Field(description="The periods in which uptime was too low, the oldest first")
 
 
 class ZeroCredit(Figures):
@@ -96,40 +113,77 @@ class ZeroCredit(Figures):
     terms."""
 
     cause: str = Field(description="uptime, outage or response")
-    name: str = Field(description="The period, the instant at which the outage began, or the ticket")
+    name: str = Field(
+        description="What the credit was for. Depending on `cause`, this is the uptime period, the start "
+        "time of the outage, or the ticket id"
+    )
     reason: Literal["cap", "minimum"]
 
 
 class Consequences(Figures):
-    """A subscription's latest right to terminate and its credits that were reduced to zero, in the current
-    month and the twelve months before."""
+    """Two consequences of the terms for one subscription: the customer's latest right to terminate, and the
+    credits that were reduced to zero. Both cover the current month and the twelve months before it."""
 
     subscription: str
-    termination: TerminationRight | None = Field(description="The latest")
-    zero_credits: list[ZeroCredit] = Field(description="The oldest first")
+    termination: TerminationRight | None = Field(
+        description="The customer's latest right to terminate, or null if none arose in these months"
+    )
+    zero_credits: list[ZeroCredit] = Field(
+        description="The credits that a cap or the minimum amount reduced to zero, the oldest first"
+    )
 
 
 class SubscriptionMonth(Figures):
     subscription: str
     plan: str | None
-    terms: str = Field(description="The version that applies")
+    terms: str = Field(description="The version of the terms that applies to the month")
     targets: list[str]
-    states: dict[str, State] = Field(default={}, description="Those of its targets now; in this month only")
-    revision: int = Field(description="That of the closed month; 0 while it is open, or if it never closes")
-    closes_at: Time | None = Field(description="Null where it is closed, or never closes")
-    uptime: Uptime | None = Field(description="Null without a target or an uptime promise")
-    quarter: Uptime | None = Field(description="Where the promise is about quarters: up to the month's end")
-    year: Uptime | None = Field(default=None, description="Likewise, where the promise is about years")
+    states: dict[str, State] = Field(
+        default={},
+        description="The current state of each of the subscription's targets. Empty unless this is the "
+        "current month",
+    )
+    revision: int = Field(
+        description="The revision number of the closed month's figures. 0 if the month is still open or "
+        "will never be closed"
+    )
+    closes_at: Time | None = Field(
+        description="When the month will be closed. Null if it is already closed or will never be closed"
+    )
+    uptime: Uptime | None = Field(
+        description="The month's uptime, or null if the subscription has no target or no uptime promise"
+    )
+    quarter: Uptime | None = Field(
+        description="The quarter's uptime up to the end of this month. Null unless uptime is promised by "
+        "quarter"
+    )
+    year: Uptime | None = Field(
+        default=None,
+        description="The year's uptime up to the end of this month. Null unless uptime is promised by year",
+    )
     outages: list[Outage]
     corrections: list[CorrectedTime]
-    quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
-    termination: TerminationRight | None = Field(default=None, description="In the month with the verdict")
+    quotas: list[Quota] = Field(
+        description="The support quota of each subscription year that overlaps the month. There are two if "
+        "a new subscription year begins during the month"
+    )
+    termination: TerminationRight | None = Field(
+        default=None,
+        description="The customer's right to terminate, if it arose from the uptime period that ends with "
+        "this month",
+    )
     zero_credits: list[ZeroCredit] = Field(default=[])
     notable_corrections: list[CorrectedTime] | None = Field(
-        default=None, description="What `corrections` add to the outages; null from an earlier release"
+        default=None,
+        description="The `corrections` worth showing beside `outages`, which omits those that merely repeat "
+        "an outage. Null if the response comes from an earlier release",
     )
-    is_imported: bool = Field(default=False, description="Whether any of its time is from a former monitor")
-    promises_support: bool = Field(default=True, description="Whether its terms have response times")
+    is_imported: bool = Field(
+        default=False, description="Whether any of the month's history was imported from a former monitor"
+    )
+    promises_support: bool = Field(
+        default=True, description="Whether the subscription's terms promise response times for tickets"
+    )
 
     @property
     def length(self) -> PeriodLength:
@@ -151,7 +205,8 @@ class SeverityChange(Figures):
     before: Severity
     severity: Severity
     deadlines: dict[str, Time | None] = Field(
-        description="The new `response` and `resolution` deadline, where it moved one; null: lifted"
+        description="The new `response` and `resolution` deadlines, for those that this change moved. Null "
+        "means that the change removed the deadline"
     )
 
 
@@ -159,9 +214,12 @@ class TicketChanges(Figures):
     """The history of a ticket's severity, with the original deadlines and the deadlines after each change."""
 
     first_deadlines: dict[str, Time] = Field(
-        description="The first `response` and `resolution` deadline, where it has another one now, or none"
+        description="The ticket's original `response` and `resolution` deadlines, for those that have since "
+        "been moved or removed"
     )
-    severities: list[SeverityChange] = Field(description="In the order in which they were recorded")
+    severities: list[SeverityChange] = Field(
+        description="The changes of the ticket's severity, in the order in which they were recorded"
+    )
 
 
 class FirstResponse(Figures):
@@ -174,8 +232,15 @@ class FirstResponse(Figures):
     due_at: Time | None
     responded_at: Time | None
     outcome: ResponseOutcome
-    resolution: Resolution | None = Field(default=None, description="Null without such a deadline")
-    changes: TicketChanges | None = Field(default=None, description="Null where there were none")
+    resolution: Resolution | None = Field(
+        default=None,
+        description="The ticket's resolution deadline and its outcome, or null if the ticket has no "
+        "resolution deadline",
+    )
+    changes: TicketChanges | None = Field(
+        default=None,
+        description="The changes of the ticket's severity and deadlines, or null if there were none",
+    )
 
 
 class AccountMonth(Figures):
@@ -183,15 +248,25 @@ class AccountMonth(Figures):
     month: str
     zone: str
     as_of: Time
-    months: list[str] = Field(description="All in which a subscription was in service, up to the present one")
-    subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
+    months: list[str] = Field(
+        description="All months up to the current month in which the account had an active subscription"
+    )
+    subscriptions: list[SubscriptionMonth] = Field(
+        description="The figures of each subscription that was active in the month"
+    )
     responses: list[FirstResponse]
     signed_list: str | None = Field(
-        default=None, description="The month's outages and credits as a signed file, if asked for"
+        default=None,
+        description="The month's outages and credits as a signed file. Null unless the request asks for the "
+        "file",
     )
-    late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
+    late_facts: list[LateFact] = Field(
+        default=[], description="The late facts that affect this month or were recorded in this month"
+    )
     target_names: dict[str, str] = Field(
-        default={}, description="By id, of the targets that the account has or had; one may lack a name"
+        default={},
+        description="The names of the account's current and former targets, by target id. Some targets may "
+        "have no name",
     )
 
 

@@ -23,11 +23,14 @@ class AlertCall(Answer):
 class SentAlert(Answer):
     alert: str
     at: TimeText
-    title: str = Field(description="In English")
+    title: str = Field(description="The title of the alert, in English")
     lines: list[str]
     about: TaggedSubject
-    email: EmailState = Field(description="queued: support's outbox has its emails")
-    reason: str = Field(description="Why there are none")
+    email: EmailState = Field(
+        description="The state of the alert's emails. `queued` means that they are in the support service's "
+        "outbox"
+    )
+    reason: str = Field(description="Why no email was queued for the alert, if none was")
     webhooks: list[AlertCall]
 
 

@@ -14,19 +14,27 @@ from garant.client.status.figures import Figures
 
 class TargetDowntime(Figures):
     target: str
-    down_ms: int = Field(description="What counts in the period; two targets can be down at the same time")
+    down_ms: int = Field(
+        description="The target's downtime that counts in the period. The downtimes of several targets can "
+        "overlap"
+    )
 
 
 class NextCredit(Figures):
-    """The next point at which further downtime raises the credit, such as the next tier.
+    """The next increase of a subscription's credit that further downtime would cause, such as reaching the
+    next tier.
 
-    That point lies beyond the shortest outage that would miss the uptime target, or beyond the present
-    downtime if the target is already missed. Under the rule `exact`, where the credit rises continuously, the
-    point is one hour further. With `even_if_met`, the point can come before the target is missed.
+    The credit for just missing the uptime target is in `Budget.breach_credit`, so this is normally the
+    increase after that one. Under the credit rule `exact` the credit rises continuously, so a step of one
+    hour is used. If the terms set `even_if_met`, the increase can come before the uptime target is missed.
     """
 
-    after_ms: int = Field(description="Further downtime, in one stretch")
-    credit: Money = Field(description="What it adds to the expected credit")
+    after_ms: int = Field(
+        description="How much further uninterrupted downtime it takes to reach this increase of the credit"
+    )
+    credit: Money = Field(
+        description="The amount that the further downtime would add to the budget's `expected_credit`"
+    )
 
 
 class OngoingOutage(Figures):
@@ -35,9 +43,18 @@ class OngoingOutage(Figures):
 
     starts_at: Time
     down_ms: int
-    threshold_ms: int | None = Field(description="A longer outage earns a credit of its own; null: none does")
-    earns_credit_at: Time | None = Field(description="If it goes on; in the past where it has earned one")
-    credit: Money | None = Field(description="Its own credit at that time, or by now if that is later")
+    threshold_ms: int | None = Field(
+        description="An outage that lasts longer than this earns its own credit. Null if the terms have no "
+        "credit for single outages"
+    )
+    earns_credit_at: Time | None = Field(
+        description="When the outage will earn its own credit if it continues. The time is in the past if "
+        "the outage has already earned that credit"
+    )
+    credit: Money | None = Field(
+        description="The outage's own credit at `earns_credit_at`, or its credit so far if that time has "
+        "passed"
+    )
 
 
 class Budget(Figures):
@@ -49,33 +66,56 @@ class Budget(Figures):
     plan: str | None
     period: str = Field(description="Such as 2027-01 or 2027-Q1")
     ends_at: Time = Field(description="The end of the period, or of the subscription if that is earlier")
-    as_of: Time = Field(description="When it was computed; it is computed again when anything changes")
+    as_of: Time = Field(
+        description="When the budget was computed. It is recomputed whenever its inputs change"
+    )
     target_percent: str
     allowed_ms: int
-    used_ms: int = Field(description="What counts under the terms")
-    left_ms: int = Field(description="Allowed less used, and never below 0")
-    used_percent: int = Field(description="Rounded down; it can be above 100")
-    is_missed: bool = Field(description="The period will be missed even without further downtime")
-    longest_outage_ms: int | None = Field(
-        description="The further downtime in one stretch that just keeps the promise: more than is left "
-        "where outages have a minimum or a step. Null where the period is missed, or ends before it can be"
+    used_ms: int = Field(description="The period's downtime so far that counts under the terms")
+    left_ms: int = Field(description="`allowed_ms` minus `used_ms`, but never below 0")
+    used_percent: int = Field(
+        description="`used_ms` as a percentage of `allowed_ms`, rounded down. It can be above 100"
     )
-    targets: list[str] = Field(description="Those that the subscription has now")
-    used_by: list[TargetDowntime] = Field(description="The one that used most first")
-    down_targets: list[str] = Field(description="Those that are down now")
-    is_in_maintenance: bool = Field(description="They are down in maintenance that the terms exclude")
-    runs_out_at: Time | None = Field(description="If they stay down; null where none is, or it would not")
+    is_missed: bool = Field(
+        description="Whether the period will miss its uptime target even without further downtime"
+    )
+    longest_outage_ms: int | None = Field(
+        description="The longest further outage with which the uptime target is still met. It can exceed "
+        "`left_ms` if the terms ignore short outages or round their length. Null if the target is already "
+        "missed, or if the period ends before the target could be missed"
+    )
+    targets: list[str] = Field(description="The ids of the subscription's current targets")
+    used_by: list[TargetDowntime] = Field(
+        description="The downtime of each target that has used part of the budget, the largest first"
+    )
+    down_targets: list[str] = Field(description="The ids of the subscription's targets that are down now")
+    is_in_maintenance: bool = Field(
+        description="Whether the current downtime is during maintenance that the terms exclude, so that it "
+        "does not use the budget"
+    )
+    runs_out_at: Time | None = Field(
+        description="When the budget will run out if the `down_targets` stay down. Null if no target is "
+        "down, if the budget has already run out, or if it would last until the period ends"
+    )
     currency: str
-    expected_credit: Money = Field(description="What the period's downtime has earned, long outages included")
+    expected_credit: Money = Field(
+        description="The credit that the period's downtime has earned so far, including the credits for "
+        "long outages"
+    )
     breach_credit: Money | None = Field(
-        description="What the smallest breach would add to that; null where `longest_outage_ms` is"
+        description="The amount that would be added to `expected_credit` if the uptime target were just "
+        "missed. Null if `longest_outage_ms` is null"
     )
     next_credit: NextCredit | None
     outage: OngoingOutage | None
     unmeasured_targets: list[str] = Field(
-        default=[], description="Targets that nobody measures. While there is one, no time counts as up"
+        default=[],
+        description="The subscription's targets that are not being measured. While any target is "
+        "unmeasured, no time counts as uptime",
     )
-    failed_requests_ms: int = Field(default=0, description="The part of used_ms that is in no outage")
+    failed_requests_ms: int = Field(
+        default=0, description="The part of `used_ms` that comes from failed requests and not from an outage"
+    )
 
     @property
     def is_down(self) -> bool:
@@ -85,13 +125,19 @@ class Budget(Figures):
 
 
 class Stake(Figures):
-    """The sums of the expected credits and of the possible further credits of several error budgets, in one
-    currency."""
+    """The money at stake in several error budgets, in one currency: the credits that downtime has already
+    earned, and the credits that further downtime would add."""
 
     currency: str
     expected_credit: Money
-    breach_credit: Money = Field(description="What the smallest breach of each one not yet missed would add")
-    first_credit: Money = Field(description="The same, with the next credit where a breach alone earns none")
+    breach_credit: Money = Field(
+        description="The further credit that would be due if every budget that is not yet missed just "
+        "missed its uptime target"
+    )
+    first_credit: Money = Field(
+        description="Like `breach_credit`, but a budget that earns no credit by just missing its target "
+        "adds its `next_credit` instead"
+    )
 
 
 class BudgetCause(Figures):
@@ -101,31 +147,51 @@ class BudgetCause(Figures):
     caused most of the budget's downtime.
     """
 
-    target: str | None = Field(description="Null for the budgets of which nothing is used")
-    target_name: str | None = Field(default=None, description="Null where it has none")
+    target: str | None = Field(
+        description="The id of the target, or null for the entry that sums up the budgets without any "
+        "downtime"
+    )
+    target_name: str | None = Field(
+        default=None, description="The name of the target, or null if it has no name"
+    )
     periods: list[str]
     customers: int
     subscriptions: int
-    missed: int = Field(description="How many of the subscriptions can no longer meet their period")
-    used_percent: int = Field(description="The highest")
-    left_ms: int | None = Field(description="The least of those that are not missed; null where all are")
-    down_since: Time | None = Field(description="Null unless it is using budgets now")
-    runs_out_at: Time | None = Field(description="When the next budget does, if it stays down")
+    missed: int = Field(
+        description="How many of the subscriptions can no longer meet their uptime target in the current "
+        "period"
+    )
+    used_percent: int = Field(description="The highest `used_percent` among the budgets")
+    left_ms: int | None = Field(
+        description="The smallest `left_ms` among the budgets that are not missed, or null if all are missed"
+    )
+    down_since: Time | None = Field(
+        description="When the ongoing outage began. Null unless the target is down and is using up budgets "
+        "now"
+    )
+    runs_out_at: Time | None = Field(
+        description="When the next of the budgets will run out if the target stays down"
+    )
     stakes: list[Stake]
-    unmeasured_targets: list[str] = Field(default=[], description="Up to five of those of its budgets")
+    unmeasured_targets: list[str] = Field(
+        default=[], description="Up to five targets of these budgets that are not being measured"
+    )
 
 
 class CurrentUptime(Figures):
     """The uptime so far in a month, quarter or year that has not ended."""
 
-    accounts: list[str] = Field(description="Those that have a subscription with these figures")
+    accounts: list[str] = Field(description="The accounts that have a subscription with these uptime figures")
     period: str = Field(description="Such as 2027-01 or 2027-Q1")
     uptime_percent: str
     target_percent: str
     is_below: bool = Field(
-        description="It is below the target now; the rest of the period may make up for it"
+        description="Whether the uptime so far is below the target. The rest of the period may still raise "
+        "it above the target"
     )
-    is_missed: bool = Field(description="The period will be missed even without further downtime")
+    is_missed: bool = Field(
+        description="Whether the period will miss its uptime target even without further downtime"
+    )
 
 
 LIST_UPTIMES = Endpoint("GET", "/uptimes", list[CurrentUptime])

@@ -13,21 +13,33 @@ from garant.errors import OperatorError
 
 
 class SignedEvidence(Answer):
-    content: str = Field(description="The file. Save it as UTF-8, with its line endings unchanged")
-    through: Time = Field(description="When its last entry was recorded")
-    status_page: str = Field(description="The address of the page with the keys; empty if not configured")
+    content: str = Field(
+        description="The text of the evidence file. Save it as UTF-8, with its line endings unchanged"
+    )
+    through: Time = Field(description="When the last journal entry in the file was recorded")
+    status_page: str = Field(
+        description="The URL of the status page, which publishes the signing keys. Empty if no URL is "
+        "configured"
+    )
 
 
 class StaffEvidence(SignedEvidence):
     credits: list[str] = Field(description="The last event of each credit, as JSON")
-    targets: dict[str, str] = Field(description="What the file calls each target, by the target's id")
+    targets: dict[str, str] = Field(
+        description="Maps each target's id to the name under which the evidence file lists that target"
+    )
 
 
 class SigningKey(Answer):
     key: str = Field(description="The SHA-256 of the public key in DER format")
     pem: str
-    used_from: Time | None = Field(description="null for a key that was lost and published again")
-    retired_at: Time | None = Field(description="null for the current key")
+    used_from: Time | None = Field(
+        description="When the key was first used. Null for a key that was lost and published again, because "
+        "its dates are unknown"
+    )
+    retired_at: Time | None = Field(
+        description="When the key stopped being used, or null for the current key"
+    )
 
 
 GET_EVIDENCE = Endpoint[StaffEvidence | None]("GET", "/accounts/{account}/evidence", StaffEvidence)

@@ -18,7 +18,10 @@ class UpdateResponse(Answer):
     at: TimeText
     status: Status
     text: dict[Language, str]
-    author: str | None = Field(description="Staff id; null: a program. The page does not show it")
+    author: str | None = Field(
+        description="The staff id of the person who wrote the update, or null for a program. The status "
+        "page does not show the author"
+    )
 
 
 class IncidentResponse(Answer):
@@ -28,9 +31,11 @@ class IncidentResponse(Answer):
     status: Status
     components: list[str]
     opened_at: TimeText
-    resolved_at: TimeText | None = Field(description="null: it is still open")
-    updates: list[UpdateResponse] = Field(description="The newest first")
-    url: str = Field(description="Where people read it")
+    resolved_at: TimeText | None = Field(
+        description="When the incident was resolved, or null if it is still open"
+    )
+    updates: list[UpdateResponse] = Field(description="The incident's updates, the newest first")
+    url: str = Field(description="The URL of the incident on the status page")
 
 
 LIST_INCIDENTS = Endpoint("GET", "/incidents", list[IncidentResponse])

@@ -20,8 +20,8 @@ FieldValue = bool | int | str | None
 
 @dataclass(frozen=True)
 class FieldChange:
-    """A result that a late fact changed, such as the right to terminate, with its value before and after. The
-    value false is given as null."""
+    """One result, such as the right to terminate, that changed because an event was recorded late. It has the
+    values before and after the event. The boolean value false is represented as null."""
 
     field: str
     """The name of the changed result, such as `may_terminate`, `claim`, `is_forfeited`, `quota_minutes` or
@@ -34,11 +34,11 @@ class FieldChange:
 
 @dataclass(frozen=True)
 class LateFact:
-    """The effect of an event that was recorded late on one month of a subscription, or on one ticket. Events
-    that were recorded together, such as an import, form one late fact.
+    """How an event that was recorded late, such as a backdated correction, changed one month of a
+    subscription or one ticket.
 
-    The "before" fields hold the results that would apply today without this late fact and without all later
-    late facts.
+    Events that were recorded together, such as an import, form one late fact. The "before" fields hold the
+    results as they would be today if neither this late event nor any later late event had been recorded.
     """
 
     kind: LateKind

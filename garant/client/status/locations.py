@@ -13,26 +13,48 @@ from garant.client.fields import TimeText
 
 class RemoteLocation(Answer):
     location: str
-    monitor: str | None = Field(description="The format of another monitor; null: one of Garant's agents")
-    trusted: bool = Field(description="Whether a monitor's outages need no confirmation")
-    silent_after_minutes: int | None = Field(description="null: the monitor sends no sign of life")
-    state: Literal["reporting", "silent", "new"] = Field(description="new: it has never called")
-    heard_at: TimeText | None = Field(description="Its last call of any kind")
-    reported_at: TimeText | None = Field(description="Its last call that was more than a sign of life")
-    problem: str | None = Field(description="What was wrong with its last call, in English")
+    monitor: str | None = Field(
+        description="The format in which a third-party monitor reports, or null if the location is a Garant "
+        "agent"
+    )
+    trusted: bool = Field(
+        description="Whether the outages that this monitor reports earn credits without a confirmation by "
+        "staff"
+    )
+    silent_after_minutes: int | None = Field(
+        description="The number of minutes without a call after which the location counts as silent. Null "
+        "if the monitor sends no heartbeats"
+    )
+    state: Literal["reporting", "silent", "new"] = Field(
+        description="Whether the location is reporting. `new` means that it has never called the receiver"
+    )
+    heard_at: TimeText | None = Field(
+        description="When the location last called the receiver, including heartbeats"
+    )
+    reported_at: TimeText | None = Field(
+        description="When the location last called the receiver with more than a heartbeat"
+    )
+    problem: str | None = Field(
+        description="What was wrong with the location's last call to the receiver, in English"
+    )
     problem_at: TimeText | None
-    targets: list[str] = Field(description="Those that are assigned to it")
-    tied_targets: list[str] = Field(description="Those of them on which the votes could tie")
-    author: str = Field(description="Who changed it last")
+    targets: list[str] = Field(description="The ids of the targets that are assigned to this location")
+    tied_targets: list[str] = Field(
+        description="The targets of this location for which the locations' votes on up or down could end in "
+        "a tie"
+    )
+    author: str = Field(description="The staff id of the person who last changed the location")
     added_at: TimeText
 
 
 class ReportedName(Answer):
-    """A system that a third-party monitor has reported on, under the monitor's name for it, with its latest
-    state."""
+    """The latest state that a third-party monitor has reported for one system. `name` is the monitor's own
+    name for that system."""
 
     name: str
-    target: str | None = Field(description="null: it belongs to no target yet")
+    target: str | None = Field(
+        description="The id of the target that this name is mapped to, or null if it is not mapped yet"
+    )
     state: Literal["up", "down"]
     since: TimeText
     received_at: TimeText
@@ -46,12 +68,16 @@ class SuggestedCorrection(Answer):
     location: str
     target: str
     state: Literal["up", "down"]
-    starts_at: TimeText | None = Field(description="null: the call about its beginning was lost")
+    starts_at: TimeText | None = Field(
+        description="The start of the interval, or null if the monitor's report of the start was lost"
+    )
     ends_at: TimeText
 
 
 class RemoteLocationDetails(RemoteLocation):
-    names: list[ReportedName] = Field(description="The latest to arrive first")
+    names: list[ReportedName] = Field(
+        description="The systems that the monitor has reported on, the most recently reported first"
+    )
     suggestions: list[SuggestedCorrection]
 
 
@@ -61,12 +87,20 @@ class LocationToken(Answer):
     location: RemoteLocation
     token: str
     receiver_url: str
-    setup: str = Field(description="The command that installs an agent, or what to paste into a monitor")
-    sign_of_life: str | None = Field(description="What makes a monitor call regularly")
+    setup: str = Field(
+        description="The command that installs an agent, or the configuration to paste into a third-party "
+        "monitor"
+    )
+    sign_of_life: str | None = Field(
+        description="The configuration that makes a third-party monitor send regular heartbeats"
+    )
 
 
 class ReceiverStatus(Answer):
-    url: str | None = Field(description="Where locations reach the receiver; null: it is switched off")
+    url: str | None = Field(
+        description="The URL to which probe locations send their reports, or null if the receiver is "
+        "switched off"
+    )
 
 
 class UnconfirmedOutage(Answer):
@@ -75,13 +109,21 @@ class UnconfirmedOutage(Answer):
     target: str
     starts_at: TimeText
     ends_at: TimeText
-    is_lasting: bool = Field(description="The outage goes on; `ends_at` is how far it counts by now")
-    monitors: list[str] = Field(description="The locations that reported it")
+    is_lasting: bool = Field(
+        description="Whether the outage is still ongoing. If so, `ends_at` is the end of the downtime that "
+        "has been counted so far"
+    )
+    monitors: list[str] = Field(description="The locations that reported the outage")
 
 
 class CreditCheck(Answer):
-    has_monitors: bool = Field(description="Whether any credit could rest on an untrusted monitor")
-    unconfirmed: list[bool] | None = Field(description="For each credit whether it does; null: ask again")
+    has_monitors: bool = Field(
+        description="Whether any credit could be based on downtime that only an untrusted monitor reported"
+    )
+    unconfirmed: list[bool] | None = Field(
+        description="For each credit in the request, whether it is based on unconfirmed downtime. Null if "
+        "the service cannot tell yet, and the caller should retry"
+    )
 
 
 LIST_UNCONFIRMED_OUTAGES = Endpoint("GET", "/unconfirmed-outages", list[UnconfirmedOutage])

@@ -23,20 +23,30 @@ class Phase(StrEnum):
 class ChangeResponse(Answer):
     at: TimeText
     action: Action
-    author: str | None = Field(description="Staff id; null: a program")
+    author: str | None = Field(
+        description="The staff id of the person who made the change, or null if a program made it"
+    )
 
 
 class MaintenanceResponse(Answer):
     maintenance: str
-    title: dict[Language, str] = Field(description="As written; empty where only the time was announced")
+    title: dict[Language, str] = Field(
+        description="The title in each language, as staff wrote it. Empty if only the time of the "
+        "maintenance was announced"
+    )
     text: dict[Language, str]
     components: list[str]
     starts_at: TimeText
     ends_at: TimeText
     announced_at: TimeText
     phase: Phase
-    excluded: bool = Field(description="Whether its time does not count towards uptime")
-    changes: list[ChangeResponse] = Field(description="Who planned and changed it here, the newest first")
+    excluded: bool = Field(
+        description="Whether the time of the maintenance is excluded from the uptime calculation"
+    )
+    changes: list[ChangeResponse] = Field(
+        description="Who planned, changed or cancelled the maintenance through this service, the newest "
+        "change first"
+    )
 
 
 LIST_MAINTENANCE = Endpoint("GET", "/maintenance", list[MaintenanceResponse])

@@ -13,10 +13,14 @@ class ComponentResponse(Answer):
 
 
 class PageResponse(Answer):
-    url: str = Field(description="Where people read it, empty where that is not configured")
-    language: Language = Field(description="In which people read it by default")
+    url: str = Field(description="The public URL of the status page, or empty if no URL is configured")
+    language: Language = Field(description="The default language of the status page")
     components: list[ComponentResponse]
-    mistakes: list[str] = Field(default=[], description="Why the last edit of the page's file is not in use")
+    mistakes: list[str] = Field(
+        default=[],
+        description="The errors that keep the last edit of the status page's configuration file from taking "
+        "effect",
+    )
 
 
 GET_PAGE = Endpoint("GET", "/page", PageResponse)

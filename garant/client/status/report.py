@@ -18,15 +18,33 @@ class ReportUptime(Figures):
 
     measured_ms: int
     down_ms: int
-    uptime_percent: str | None = Field(description="Weighted by measured time; null where there is none")
-    promised_percent: str | None = Field(description="The promises, weighted in the same way")
+    uptime_percent: str | None = Field(
+        description="The subscriptions' mean uptime, weighted by their measured time. Null if nothing was "
+        "measured"
+    )
+    promised_percent: str | None = Field(
+        description="The mean of the promised uptime percentages, weighted by measured time"
+    )
     promises: list[str] = Field(description="The percentages that were promised, the lowest first")
-    lowest_percent: str | None = Field(description="The worst month of any one subscription")
-    periods_met: int = Field(description="Months, quarters or years of single subscriptions")
+    lowest_percent: str | None = Field(
+        description="The lowest uptime that any one subscription had in a month"
+    )
+    periods_met: int = Field(
+        description="The number of months, quarters or years that met the uptime target, counted for each "
+        "subscription separately"
+    )
     periods_missed: int
-    periods_unmeasured: int = Field(description="Closed without a verdict, since nothing was measured")
-    months_open: int = Field(description="Months of single subscriptions that are not closed, and left out")
-    termination_rights: int = Field(default=0, description="Periods that gave the right to terminate")
+    periods_unmeasured: int = Field(
+        description="The number of closed periods that neither met nor missed the target, because nothing "
+        "was measured"
+    )
+    months_open: int = Field(
+        description="The number of months that the figures omit because they are not closed yet, counted "
+        "for each subscription separately"
+    )
+    termination_rights: int = Field(
+        default=0, description="The number of periods that gave a customer the right to terminate"
+    )
 
 
 class ReportCredits(Figures):
@@ -35,8 +53,13 @@ class ReportCredits(Figures):
     currency: str
     fees: str
     credits: str
-    percent_of_fees: str | None = Field(description="Null without fees")
-    late_credits: str | None = Field(default=None, description="The part for late responses, if any")
+    percent_of_fees: str | None = Field(
+        description="`credits` as a percentage of `fees`, or null if there were no fees"
+    )
+    late_credits: str | None = Field(
+        default=None,
+        description="The part of `credits` that was earned for late responses, or null if there is none",
+    )
 
 
 class ReportResponses(Figures):
@@ -45,30 +68,52 @@ class ReportResponses(Figures):
 
     in_time: int
     late: int
-    unanswered: int = Field(description="The deadline has passed, and there is no response")
-    waiting: int = Field(description="The deadline has not passed")
-    in_time_percent: str | None = Field(description="Of all but the waiting ones; null without any")
+    unanswered: int = Field(
+        description="The number of tickets whose deadline has passed and that still have no response or "
+        "resolution"
+    )
+    waiting: int = Field(
+        description="The number of tickets that wait for a response or resolution and whose deadline has "
+        "not passed"
+    )
+    in_time_percent: str | None = Field(
+        description="The percentage of tickets that met the deadline, not counting the `waiting` tickets. "
+        "Null if there are no other tickets"
+    )
 
 
 class ReportQuota(Figures):
     used_minutes: int
-    included_minutes: int = Field(description="Each year's quota, spread evenly over its days in service")
-    years_exceeded: int = Field(description="Subscription years whose work went beyond their quota")
+    included_minutes: int = Field(
+        description="The support minutes included for the reported time. Each year's quota is spread evenly "
+        "over the days of that year on which the subscription is active"
+    )
+    years_exceeded: int = Field(
+        description="The number of subscription years in which the logged work exceeded the support quota"
+    )
 
 
 class ReportFigures(Figures):
     uptime: ReportUptime
-    credits: list[ReportCredits] = Field(description="By currency")
+    credits: list[ReportCredits] = Field(description="The earned credits, with one entry for each currency")
     responses: ReportResponses
-    responses_by_severity: dict[Severity, ReportResponses] = Field(description="Those with any ticket")
+    responses_by_severity: dict[Severity, ReportResponses] = Field(
+        description="The figures for first responses, for each severity that has at least one ticket"
+    )
     quota: ReportQuota
-    resolutions: ReportResponses | None = Field(default=None, description="Null without any such deadline")
+    resolutions: ReportResponses | None = Field(
+        default=None,
+        description="The figures for resolution deadlines, or null if no ticket had a resolution deadline",
+    )
 
 
 class MonthReport(ReportFigures):
     month: str
-    customers: int = Field(description="Those with any figure in the month")
-    is_provisional: bool = Field(description="The month has not ended, or is not closed for everybody")
+    customers: int = Field(description="The number of customers who have any figures in the month")
+    is_provisional: bool = Field(
+        description="Whether the figures are provisional, because the month has not ended or is not yet "
+        "closed for every subscription"
+    )
 
 
 class CustomerReport(ReportFigures):
@@ -78,16 +123,25 @@ class CustomerReport(ReportFigures):
 class Report(Figures):
     first_month: str
     last_month: str
-    earliest_month: str | None = Field(description="The first with any figure, also outside of the period")
+    earliest_month: str | None = Field(
+        description="The earliest month for which any figures exist, even if it is outside the months of "
+        "this report"
+    )
     present_month: str
     account: str | None
     zone: str
     as_of: Time
-    is_updating: bool = Field(description="Some customers' latest changes are not included yet")
+    is_updating: bool = Field(
+        description="Whether the report is still missing the latest changes of some customers"
+    )
     total: ReportFigures
     months: list[MonthReport]
-    customer_count: int = Field(description="How many the search finds, on all pages")
-    customers: list[CustomerReport] = Field(description="Those who need attention first")
+    customer_count: int = Field(
+        description="The number of customers who match the request's search, on all pages together"
+    )
+    customers: list[CustomerReport] = Field(
+        description="One page of the customers' figures. The customers who most need attention come first"
+    )
 
 
 GET_REPORT = Endpoint("GET", "/report", Report)

@@ -35,36 +35,51 @@ class ResultResponse(Answer):
     outcome: Literal["up", "down", "unknown"]
     rtt_ms: float | None
     error: str | None
-    warning: str | None = Field(default=None, description="What staff should see to, although it is up")
+    warning: str | None = Field(
+        default=None, description="A problem that staff should look into, although the check succeeded"
+    )
 
 
 class TargetResponse(Answer):
     target: str
     name: str
-    host: str | None = Field(description="null where only the agents' file has it, or without checks")
-    source: Literal["console", "file"] | None = Field(
-        description="Where it is configured: here, or in the agents' file, which wins; null: nowhere any more"
+    host: str | None = Field(
+        description="The host that is probed. Null if the target is configured only in the agents' file, or "
+        "has no checks"
     )
-    state: Literal["up", "down", "unmeasured", "silent"] = Field(description="silent: nothing is reported")
+    source: Literal["console", "file"] | None = Field(
+        description="Where the target is configured: in the console, or in the agents' file, which takes "
+        "precedence. Null if the target is no longer configured anywhere"
+    )
+    state: Literal["up", "down", "unmeasured", "silent"] = Field(
+        description="The target's current state. `silent` means that no probe results are arriving"
+    )
     since: TimeText | None
     reported_at: TimeText | None
-    uptime_percent: str | None = Field(description="Of this month so far, counted as for credits")
+    uptime_percent: str | None = Field(
+        description="The uptime of the current month so far, calculated in the same way as for credits"
+    )
     promised_percent: str | None
     interval_s: int | None
     checks: list[CheckResponse]
     locations: list[str]
-    results: list[ResultResponse] = Field(description="The latest of each location and check")
-    components: list[str] = Field(description="Where the status page shows it")
+    results: list[ResultResponse] = Field(description="The latest probe result for each location and check")
+    components: list[str] = Field(description="The status page components that include the target")
     page_group: str | None
-    author: str | None = Field(description="Who configured it")
+    author: str | None = Field(description="The staff id of the person who configured the target")
     configured_at: TimeText | None
 
 
 class MonthResponse(Answer):
     month: str
     uptime_percent: str | None
-    promised_percent: str | None = Field(description="null: no uptime is promised")
-    met: bool | None = Field(description="Of an open month: false only once it can no longer be met")
+    promised_percent: str | None = Field(
+        description="The promised uptime in percent, or null if no uptime is promised"
+    )
+    met: bool | None = Field(
+        description="Whether the uptime promise was met. For a month that has not ended, this is false only "
+        "once the promise can no longer be met"
+    )
     down_ms: int
 
 
@@ -114,21 +129,31 @@ class TargetDetailsResponse(TargetResponse):
     confirm_down: int | None
     confirm_up: int | None
     query: str | None = None
-    days: list[DayResponse] = Field(description="Up to 90, the oldest first")
-    months: list[MonthResponse] = Field(description="Up to 13, the newest first")
-    outages: list[OutageResponse] = Field(description="The newest first")
-    corrections: list[CorrectionResponse] = Field(description="The newest first")
+    days: list[DayResponse] = Field(description="The uptime of up to 90 recent days, the oldest first")
+    months: list[MonthResponse] = Field(description="The uptime of up to 13 recent months, the newest first")
+    outages: list[OutageResponse] = Field(description="The target's outages, the newest first")
+    corrections: list[CorrectionResponse] = Field(
+        description="The corrections of the target's downtime, the newest first"
+    )
     imported: ImportedHistoryResponse | None = None
-    failed_requests: list[RequestCountResponse] = Field(default=[], description="Up to 10, the newest first")
+    failed_requests: list[RequestCountResponse] = Field(
+        default=[], description="Up to 10 request counts that include failed requests, the newest first"
+    )
     measured_by_requests: bool = Field(
-        default=False, description="Whether any plan has `measure: requests`, today or later"
+        default=False,
+        description="Whether any plan in the current or future terms measures uptime by requests (`measure: "
+        "requests`)",
     )
 
 
 class TrialResponse(Answer):
     trial: str
     results: list[ResultResponse]
-    locations: list[str] = Field(default=[], description="Those that were asked; only when the trial begins")
+    locations: list[str] = Field(
+        default=[],
+        description="The locations that were asked to run the trial. Set only in the response that starts "
+        "the trial",
+    )
 
 
 class LocationResponse(Answer):
@@ -154,13 +179,18 @@ class MeasuringProblems(Answer):
     """Shows which targets are not being measured. A target is measured if it is in `reported` and not in
     `problems`."""
 
-    problems: dict[str, Measuring] = Field(description="The targets that are known but not measured")
+    problems: dict[str, Measuring] = Field(
+        description="The known targets that are not being measured, each with the reason"
+    )
     reported: list[str] = Field(
-        description="The targets that have ever had a state; empty if the request named this version"
+        description="The targets that have ever had a state. Empty if the request's `reported_version` is "
+        "still current"
     )
     reported_version: str
     monitored_since: TimeText | None = Field(
-        default=None, description="The first instant known of any target; null once history was imported"
+        default=None,
+        description="The earliest time for which any target has a history. Null if any history was "
+        "imported, or if there are no targets",
     )
 
 

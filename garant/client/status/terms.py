@@ -17,23 +17,36 @@ Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
 
 class TermsResponse(Answer):
     version: str
-    effective_on: date | None = Field(description="null: from the beginning")
-    state: State = Field(
-        description="replaced: another version for the same date came later. Terms that are not judged yet "
-        "are coming, whatever their date; those that any journal partition has rejected are rejected"
+    effective_on: date | None = Field(
+        description="The date on which the terms take effect, or null if they apply from the beginning"
     )
-    published_at: TimeText | None = Field(description="null: not published by this API")
-    author: str | None = Field(description="Staff id; null: a program, or unknown")
+    state: State = Field(
+        description="`replaced` means that another version was published later for the same date. Terms are "
+        "`coming`, whatever their date, until the SLA service has accepted or rejected them. They are "
+        "`rejected` if any journal partition has rejected them"
+    )
+    published_at: TimeText | None = Field(
+        description="When the terms were published, or null if they were not published through this API"
+    )
+    author: str | None = Field(
+        description="The staff id of the person who published the terms. Null if a program published them, "
+        "or if the author is unknown"
+    )
     terms: dict[str, Any]
     major: bool = Field(default=False, description="Whether every customer was notified by email")
     verdict: Verdict = Field(
         default="accepted",
-        description="Of the journal. partly rejected: they apply to the customers in `accepted_in` only; "
-        "publish them again for a later date",
+        description="Whether the SLA service has accepted the terms. Terms that are `partly rejected` apply "
+        "only to customers in the journal partitions `accepted_in`, and should be published again with a "
+        "later date",
     )
-    reason: str | None = Field(default=None, description="Why the journal has rejected them")
-    accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
-    rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
+    reason: str | None = Field(default=None, description="Why the SLA service rejected the terms")
+    accepted_in: list[int] = Field(
+        default=[], description="The journal partitions that have accepted the terms"
+    )
+    rejected_in: list[int] = Field(
+        default=[], description="The journal partitions that have rejected the terms"
+    )
 
     @property
     def zone(self) -> str:
@@ -49,8 +62,11 @@ class TermsWarning(Answer):
     """A warning about terms that are valid, but have an effect that their author may not expect."""
 
     code: str
-    path: list[str | int] = Field(description="Keys and indexes, from the top of the request")
-    plan: str | None = Field(description="The plan that it is about; null: the base")
+    path: list[str | int] = Field(
+        description="The keys and list indexes that lead from the top of the request body to the field that "
+        "the warning is about"
+    )
+    plan: str | None = Field(description="The plan that the warning is about, or null for the base terms")
     message: str
 
 

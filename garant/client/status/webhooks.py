@@ -18,28 +18,44 @@ URL_MOST = 2_000
 class WebhookResponse(Answer):
     hook: str
     url: str
-    components: list[str] | None = Field(description="null: all")
+    components: list[str] | None = Field(
+        description="The status page components whose announcements the webhook receives, or null for all "
+        "components"
+    )
     created_at: TimeText
-    stopped: str | None = Field(description="Why nothing is posted any more; a test starts it again")
-    waiting: int = Field(description="Calls still to be posted")
-    given_up: int = Field(description="Calls of the last 30 days that nobody accepted within a day")
-    announcements: bool = Field(default=True, description="Whether it gets the page's")
+    stopped: str | None = Field(
+        description="Why the service has stopped posting to the webhook, or null if it has not. A test call "
+        "resumes posting"
+    )
+    waiting: int = Field(description="The number of calls that still have to be delivered to the webhook")
+    given_up: int = Field(
+        description="The number of calls in the last 30 days that were abandoned, because the webhook did "
+        "not accept them within a day"
+    )
+    announcements: bool = Field(
+        default=True, description="Whether the webhook receives the status page's announcements"
+    )
     alerts: list[AlertKind] | None = Field(
-        default=None, description="Those to staff that it gets; null: none"
+        default=None,
+        description="The kinds of staff alerts that the webhook receives, or null if it receives none",
     )
     format: WebhookFormat = "json"
-    language: Language = Field(default="en", description="Of the format slack")
+    language: Language = Field(default="en", description="The language of the messages, if `format` is slack")
 
 
 class AddedWebhookResponse(WebhookResponse):
     secret: str = Field(
-        description="Verifies signatures (Standard Webhooks); shown again only for the same Idempotency-Key"
+        description="The secret for verifying the signatures of calls (Standard Webhooks). It is shown "
+        "again only if the request is repeated with the same Idempotency-Key"
     )
 
 
 class WebhookCallResponse(Answer):
-    call: str = Field(description="The header webhook-id")
-    announcement: str = Field(description="What was posted, such as change/...; the same for all webhooks")
+    call: str = Field(description="The id of the call, which is sent in the header webhook-id")
+    announcement: str = Field(
+        description="The id of the announcement that was posted, such as change/... It is the same for all "
+        "webhooks"
+    )
     created_at: TimeText
     state: str = Field(description="waiting, delivered or given up")
     attempts: int
@@ -49,7 +65,7 @@ class WebhookCallResponse(Answer):
 
 
 class WebhookWithCallsResponse(WebhookResponse):
-    calls: list[WebhookCallResponse] = Field(description="The latest 50, the newest first")
+    calls: list[WebhookCallResponse] = Field(description="The webhook's latest 50 calls, the newest first")
 
 
 class TestCallResponse(Answer):

@@ -11,15 +11,26 @@ from garant.client.fields import Time
 
 
 class RestoreReview(Answer):
-    since: Time | None = Field(description="The time of the dump, or else of the last change in it")
-    is_portal_paused: bool = Field(description="Whether customers get no sign-in links; staff get none")
-    tickets: list[str] = Field(description="Tickets with events that only Kafka has")
+    since: Time | None = Field(
+        description="When the restored database dump was made or, if that is unknown, the time of the last "
+        "change in the dump"
+    )
+    is_portal_paused: bool = Field(
+        description="Whether customers get no sign-in links until the review is confirmed. Staff never get "
+        "sign-in links during a review"
+    )
+    tickets: list[str] = Field(
+        description="The tickets that have events on Kafka which are missing from the restored database"
+    )
     signed_in: list[str] = Field(description="Contacts who have signed in since the restore")
 
 
 class BackupState(Answer):
     backed_up_at: Time | None = Field(description="When `garant backup` last succeeded; null: never")
-    review: RestoreReview | None = Field(description="null unless a restore awaits confirmation")
+    review: RestoreReview | None = Field(
+        description="The items that staff must review after a restore. Null unless a restore awaits "
+        "confirmation"
+    )
 
 
 GET_BACKUPS = Endpoint("GET", "/backups", BackupState)

@@ -45,8 +45,10 @@ class Account(Answer):
     """A customer's account, with its contacts, its current subscriptions and its number of open tickets."""
 
     account: str
-    contacts: list[str] = Field(description="The names of its people, or their addresses")
-    subscriptions: list[str] = Field(description="Those that have not ended")
+    contacts: list[str] = Field(
+        description="The names of the account's contacts, or the email address of a contact who has no name"
+    )
+    subscriptions: list[str] = Field(description="The ids of the account's subscriptions that have not ended")
     open_tickets: int
 
 
@@ -57,7 +59,7 @@ class RemainingQuota(Answer):
     account: str
     subscription: str
     year_starts_on: date
-    year_ends_on: date = Field(description="Exclusive")
+    year_ends_on: date = Field(description="The first date after the subscription year")
     quota_minutes: int
     used_minutes: int
     left_minutes: int
@@ -74,25 +76,36 @@ class ErasedContact(Answer):
     tickets: int
     emails: int
     mentioned: list[int] = Field(
-        description="Emails that are left: they name this person, or somebody unknown wrote them in a ticket "
-        "of this person"
+        description="The numbers of the emails that were not erased and that staff must review. Each "
+        "mentions the contact, or was written by an unknown sender in one of the contact's tickets"
     )
-    left_on_disk: bool = Field(description="Old pages could not be overwritten now: ask again")
+    left_on_disk: bool = Field(
+        description="Whether erased data may remain in the database's free pages, which could not be "
+        "overwritten yet. If true, repeat the request"
+    )
 
 
 class ContactOutcome(Answer):
     outcome: Literal["new", "renamed", "unchanged", "taken", "removed"] = Field(
-        description="taken: the address is in another account. removed: staff removed this contact from the "
-        "account. Neither is added"
+        description="What the import does with the contact. taken: the address belongs to another account. "
+        "removed: staff have removed this contact from the account. In these two cases the contact is not "
+        "added"
     )
-    account: str = Field(description="The account that has the address")
-    name: str = Field(description="The name that the contact had")
-    notifications: list[str] = Field(description="The kinds of those that wait, and that a new contact gets")
+    account: str = Field(description="The account that the email address belongs to")
+    name: str = Field(description="The name that the contact had before the import")
+    notifications: list[str] = Field(
+        description="The kinds of the account's pending notifications, which a newly added contact will "
+        "receive"
+    )
 
 
 class ImportedContacts(Answer):
-    contacts: list[ContactOutcome] = Field(description="In the order of the request")
-    others: dict[str, int] = Field(description="By account, how many contacts it has that were not sent")
+    contacts: list[ContactOutcome] = Field(
+        description="The outcome for each contact, in the order of the request"
+    )
+    others: dict[str, int] = Field(
+        description="For each account, the number of its existing contacts that were not in the request"
+    )
 
 
 LIST_ACCOUNT_IDS = Endpoint("GET", "/account-ids", list[str])

@@ -18,12 +18,20 @@ class PollStatus(Answer):
 
     desk: str
     title: str
-    since: Time = Field(description="Tickets that were created earlier are left out")
-    complete_at: Time = Field(description="When a poll last read everything; before that, when polling began")
+    since: Time = Field(description="Tickets that were created in the help desk before this time are ignored")
+    complete_at: Time = Field(
+        description="When the last complete poll ran. Until a poll has completed, the time at which polling "
+        "began"
+    )
     problem: str = Field(description="Why the last poll failed; empty if it did not")
-    is_failing: bool = Field(description="Whether somebody has to look into it")
+    is_failing: bool = Field(
+        description="Whether polling is failing in a way that staff must look into, such as when no poll "
+        "has completed for too long"
+    )
     uncertain_tickets: list[str] = Field(
-        default=[], description="The desk's numbers of recently read tickets whose times staff should check"
+        default=[],
+        description="The help desk's numbers of recently read tickets whose times are uncertain, and which "
+        "staff should check",
     )
 
 
@@ -32,7 +40,9 @@ class HelpDeskStatus(Answer):
 
     desks: list[str]
     polls: list[PollStatus]
-    unmatched: int = Field(description="How many organizations have tickets that wait for a match")
+    unmatched: int = Field(
+        description="The number of organizations that have tickets but are not matched to an account yet"
+    )
 
 
 class Organization(Answer):
@@ -41,9 +51,17 @@ class Organization(Answer):
     organization: str
     name: str
     external_id: str
-    account: str | None = Field(description="null: not matched yet; `unknown`: it has no SLA")
-    waiting: int = Field(description="How many of its tickets wait for a match")
-    contacts_account: str | None = Field(description="The account of all contacts who opened its tickets")
+    account: str | None = Field(
+        description="The matched account. Null if the organization is not matched yet, and `unknown` if it "
+        "has no SLA"
+    )
+    waiting: int = Field(
+        description="The number of the organization's tickets that wait for it to be matched to an account"
+    )
+    contacts_account: str | None = Field(
+        description="The account of the contacts who opened the organization's tickets, if all of them "
+        "belong to the same account"
+    )
 
 
 GET_HELP_DESKS = Endpoint("GET", "/help-desks", HelpDeskStatus)

@@ -29,7 +29,7 @@ class Attachment(Answer):
     """A file that is attached to an email. `number` is its position among the attachments, starting at 1."""
 
     number: int
-    name: str = Field(description="As the sender wrote it; may be empty")
+    name: str = Field(description="The file name that the sender gave, which may be empty")
     kind: str = Field(description="The media type that the sender claims, such as image/png")
     size: int = Field(description="In bytes, approximately")
 
@@ -40,9 +40,10 @@ class Message(Answer):
     message: int
     received_at: Time
     state: str = Field(
-        description="opened (a ticket), joined (a ticket), staff (an answer or note by staff), automatic "
-        "(an automatic reply or report), bounce, sent-by-us (a copy of our own email), repeat, quarantined, "
-        "released, discarded"
+        description="How support handled the email: opened (it opened a ticket), joined (it was added to a "
+        "ticket), staff (a reply or note by staff), automatic (an automatic reply or report), bounce, "
+        "sent-by-us (a copy of an email that support sent), repeat (a duplicate), quarantined, released "
+        "(from quarantine) or discarded"
     )
     reason: str
     automatic: str | None = Field(
@@ -57,9 +58,16 @@ class Message(Answer):
     subject: str | None
     size: int
     attachment_count: int
-    decided_at: Time | None = Field(description="When staff released or discarded it")
-    decided_by: str | None = Field(description="The staff id of whoever did")
-    is_note: bool = Field(default=False, description="Whether it is internal: the customer has not got it")
+    decided_at: Time | None = Field(
+        description="When staff released the email from quarantine or discarded it"
+    )
+    decided_by: str | None = Field(
+        description="The staff id of the person who released or discarded the email"
+    )
+    is_note: bool = Field(
+        default=False,
+        description="Whether the email is an internal note, which the customer has not received",
+    )
 
 
 class MessageWithText(Message):
@@ -73,13 +81,18 @@ class MessageWithFiles(MessageWithText):
 
     attachments: list[Attachment]
     forwarded_sender: str | None = Field(
-        default=None, description="Whose email one of our staff forwarded, as its text says; not verified"
+        default=None,
+        description="The original sender of an email that a member of staff forwarded. It is read from the "
+        "email's text and is not verified",
     )
 
 
 class QuarantinedAccount(Answer):
     account: str
-    at: Time = Field(description="When the latest email with the address of one of its contacts arrived")
+    at: Time = Field(
+        description="When the latest quarantined email arrived that has the sender address of one of the "
+        "account's contacts"
+    )
 
 
 class DiscardedEmails(Answer):
@@ -92,7 +105,10 @@ class ErasedMessage(Answer):
 
 
 class SkippedEmails(Answer):
-    reason: SkipReason = Field(description="`old`: unread, but old")
+    reason: SkipReason = Field(
+        description="Why the emails were skipped when the mailbox was connected: they were already "
+        "`answered`, already `read`, or unread but too `old`"
+    )
     emails: int
     oldest: date
     newest: date

@@ -22,7 +22,7 @@ class PendingNotification(Answer):
     kind: Kind
     account: str
     ticket: str | None
-    state: State = Field(description="pending, or no-recipient: the account has nobody to write to")
+    state: State = Field(description="pending, or no-recipient if the account has no contact to email")
     recorded_at: Time
     next_attempt_at: Time
     reason: str
@@ -43,7 +43,7 @@ class AlertReceipt(Answer):
     model_config = ConfigDict(frozen=True)
 
     state: Literal["queued", "no recipient", "off"]
-    emails: list[str] = Field(default=[], description="Their ids in the outbox")
+    emails: list[str] = Field(default=[], description="The ids of the alert's emails in the outbox")
 
 
 class InvoiceEmailState(Answer):
@@ -66,12 +66,16 @@ class InvoiceEmailDelivery(InvoiceEmailState):
 
 class QueuedEmails(Answer):
     queued: int
-    is_busy: bool = Field(default=False, description="Too many wait for the mail relay: ask again later")
+    is_busy: bool = Field(
+        default=False,
+        description="Whether nothing was queued because too many emails are waiting for the mail relay. If "
+        "true, retry later",
+    )
 
 
 class ErasedEmails(Answer):
     contact: str
-    emails: int = Field(description="How many emails' recipient and text were erased")
+    emails: int = Field(description="The number of emails whose recipient and text were erased")
 
 
 LIST_PENDING_NOTIFICATIONS = Endpoint("GET", "/notifications/pending", list[PendingNotification])

@@ -28,15 +28,19 @@ class ListedEmail(Answer):
     account: str | None
     ticket: str | None
     contact: str | None
-    recipient: str | None = Field(description="null where it was erased")
+    recipient: str | None = Field(description="The recipient's email address, or null if it was erased")
     state: DeliveryState
     attempts: int
     created_at: Time
     sent_at: Time | None
     next_attempt_at: Time | None
     bounced_at: Time | None
-    reason: str | None = Field(description="What our mail relay or a bounce says")
-    author: str | None = Field(description="The staff id of whoever wrote it; null for a program")
+    reason: str | None = Field(
+        description="The message from the mail relay, or from a bounce, about the delivery of the email"
+    )
+    author: str | None = Field(
+        description="The staff id of the person who wrote the email, or null if a program wrote it"
+    )
 
 
 class EmailWithText(ListedEmail):

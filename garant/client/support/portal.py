@@ -19,9 +19,14 @@ class Vendor(Answer):
     address: str = Field(description="The address that customers write to")
     zone: str
     brand: Brand | None = None
-    links_paused: bool = Field(default=False, description="Whether sign-in waits for staff after a restore")
+    links_paused: bool = Field(
+        default=False,
+        description="Whether sign-in links are paused after a restore, until staff have confirmed the review",
+    )
     severities: SeverityTexts = Field(
-        default={}, description="Each `name` and `definition` in the terms in force, by language and severity"
+        default={},
+        description="The `name` and `definition` of each severity in the current terms, indexed like "
+        'severities["name"]["en"]["down"]',
     )
 
 
@@ -30,7 +35,7 @@ class SignedInContact(Answer):
 
     contact: str
     account: str
-    name: str = Field(description="The address, if the contact has no name")
+    name: str = Field(description="The contact's name, or the email address if the contact has no name")
     language: Language
 
 
@@ -40,36 +45,56 @@ class NewSession(Answer):
     secret: str
     contact: str
     lasts_ms: int
-    page: str = Field(description="The page of the portal that was asked for with the link")
+    page: str = Field(
+        description="The portal page that the contact wanted to open when requesting the sign-in link"
+    )
 
 
 class OwnTicket(Answer):
     ticket: str
     subscription: str | None
-    subject: str | None = Field(description="null also where another customer's ticket gave it")
+    subject: str | None = Field(
+        description="The ticket's subject. It is null if there is none, and also if it came from another "
+        "customer's ticket"
+    )
     severity: str
     status: str = Field(description="open or closed")
     received_at: Time
     due_at: Time | None = Field(description="When the first response is due")
     responded_at: Time | None
-    response: str = Field(description="waiting, met, missed or late")
+    response: str = Field(
+        description="The status of the first response: waiting, met, missed (overdue and not sent yet) or "
+        "late (sent after the deadline)"
+    )
     waiting_for_customer: bool
     resolution_due_at: Time | None = None
-    resolution: str | None = Field(default=None, description="waiting, met or missed; null: no deadline")
+    resolution: str | None = Field(
+        default=None,
+        description="The status of the resolution deadline: waiting, met or missed. Null if the ticket has "
+        "no resolution deadline",
+    )
 
 
 class HowToWrite(Answer):
     address: str
     reopen_days: int
-    keywords: dict[str, dict[str, str]] = Field(description="What sets each severity, by language")
+    keywords: dict[str, dict[str, str]] = Field(
+        description="For each language, the keyword that sets each severity in the subject of an email"
+    )
 
 
 class OwnTickets(Answer):
     tickets: list[OwnTicket]
-    next: int | None = Field(description="The `after` of the next page")
+    next: int | None = Field(
+        description="The value to pass as `after` to get the next page, or null on the last page"
+    )
     write_to: HowToWrite
     can_open: bool = Field(default=False, description="Whether tickets can be opened in the portal")
-    subscriptions: dict[str, str | None] = Field(default={}, description="The active ones, with their plans")
+    subscriptions: dict[str, str | None] = Field(
+        default={},
+        description="Maps each of the account's active subscriptions to its plan, or to null if it has no "
+        "plan",
+    )
 
 
 class OpenedTicket(Answer):
@@ -80,16 +105,21 @@ class OwnEmail(Answer):
     id: str
     at: Time
     is_ours: bool
-    author: str | None = Field(description="null for ours")
+    author: str | None = Field(
+        description="The sender's name or address, or null for an email from the vendor"
+    )
     text: str
     attachments: list[Attachment]
 
 
 class OwnThread(OwnTicket):
     closed_at: Time | None
-    tag: str | None = Field(description="What leads an email here from its subject; null: only a reply does")
-    emails: list[OwnEmail] = Field(description="The oldest first")
-    left_out: int = Field(description="How many earlier ones there are")
+    tag: str | None = Field(
+        description="The text to put in an email's subject so that the email is added to this ticket. Null "
+        "if only a reply to one of the ticket's emails is added"
+    )
+    emails: list[OwnEmail] = Field(description="The ticket's latest emails, the oldest first")
+    left_out: int = Field(description="The number of earlier emails that are not included in `emails`")
     write_to: HowToWrite
 
 

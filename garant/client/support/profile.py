@@ -25,7 +25,11 @@ class Profile(Answer):
     country: str = Field(default="", description="ISO 3166, like DE")
     currency: str = Field(default="", description="ISO 4217, like EUR")
     zone: str = Field(default="", description="Like Europe/Berlin")
-    languages: str = Field(default="", description="What status page and portal offer, like de,en; else all")
+    languages: str = Field(
+        default="",
+        description="The languages that the status page and the portal offer, like de,en. Empty means all "
+        "languages",
+    )
 
 
 @dataclass(frozen=True)
@@ -48,11 +52,12 @@ class Brand:
         return Brand(*(getattr(self, name) for name in Brand.__match_args__))
 
     def name_product(self, product: str, company: str) -> str:
-        """Returns the product name to show. `product` and `company` are the names from environment variables
-        or files.
+        """Returns the product name to show. The arguments are the names that are configured in environment
+        variables or files.
 
-        The product name in the profile takes precedence. Without it, if `product` equals `company`, the
-        company name in the profile is used, so that renaming the company also renames the product.
+        A product name in the profile takes precedence over `product`. If the profile has only a company name
+        and `product` equals `company`, the profile's company name is returned. Renaming the company thus also
+        renames a product that is named after it.
         """
         return self.product or (self.company if product == company else "") or product
 

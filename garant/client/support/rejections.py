@@ -17,7 +17,10 @@ class Rejection(Answer):
     the event does not contain them."""
 
     rejection: int
-    kind: RejectionKind = Field(description="rejected: by the SLA service; unreadable: a dead letter")
+    kind: RejectionKind = Field(
+        description="rejected: the SLA service rejected the event. unreadable: the record could not be read "
+        "and became a dead letter"
+    )
     rejected_at: Time
     reason: str
     type: str | None
@@ -25,12 +28,18 @@ class Rejection(Answer):
     subscription: str | None
     ticket: str | None
     target: str | None
-    version: str | None = Field(description="Of terms")
-    topic: str | None = Field(description="Where the event is; null if it was imported into the journal")
+    version: str | None = Field(description="The version of the terms, if the event published terms")
+    topic: str | None = Field(
+        description="The Kafka topic that holds the event, or null if the event was imported directly into "
+        "the journal"
+    )
     partition: int | None
     offset: int | None
     resolved_at: Time | None
-    resolved_by: str | None = Field(description="A staff id; null for a program")
+    resolved_by: str | None = Field(
+        description="The staff id of the person who marked the rejection as resolved, or null if a program "
+        "did"
+    )
 
 
 LIST_REJECTIONS = Endpoint("GET", "/rejections", list[Rejection])

@@ -13,26 +13,46 @@ SkippableStep = Literal["terms", "seller", "france", "targets", "outages", "mail
 
 
 class SetupResponse(Answer):
-    address: str | None = Field(description="What customers write to; null until one of your own is set")
-    sends: bool = Field(description="Whether there is a mail relay")
-    receives: bool = Field(description="Whether a mailbox is read, or SMTP or LMTP listen")
-    authenticates: bool = Field(description="false: every email that arrives waits in quarantine")
+    address: str | None = Field(
+        description="The email address that customers write to, or null until the vendor has set its own "
+        "address"
+    )
+    sends: bool = Field(description="Whether a mail relay is configured, so that support can send email")
+    receives: bool = Field(
+        description="Whether support receives email, by reading a mailbox or by listening for SMTP or LMTP"
+    )
+    authenticates: bool = Field(
+        description="Whether support can authenticate the senders of emails. If false, every incoming email "
+        "is quarantined"
+    )
     has_help_desk: bool = Field(description="Whether tickets come from Zammad or Zendesk")
-    skipped: list[str] = Field(description="The steps that staff do not need")
-    provider: str | None = Field(default=None, description="The preset: `microsoft` or `google`")
-    imap_login: Login | None = Field(default=None, description="null where no mailbox is read")
-    smtp_login: Login | None = Field(default=None, description="null where there is no login to a relay")
+    skipped: list[str] = Field(description="The setup steps that staff have chosen to skip")
+    provider: str | None = Field(
+        default=None,
+        description="The email provider whose preset settings are used: `microsoft`, `google`, or null for "
+        "none",
+    )
+    imap_login: Login | None = Field(
+        default=None, description="How support logs in to the mailbox, or null if it reads no mailbox"
+    )
+    smtp_login: Login | None = Field(
+        default=None, description="How support logs in to the mail relay, or null if it does not log in"
+    )
     terms_zone: str | None = Field(
         default=None, description="The time zone of the terms; null until there are any"
     )
     daily_limit: int = Field(
-        default=0, description="How many emails the relay takes in 24 hours; 0: no limit"
+        default=0,
+        description="The number of emails that the mail relay accepts in 24 hours, or 0 for no limit",
     )
     over_budget: int = Field(
-        default=0, description="How many emails to customers and subscribers wait because of that limit"
+        default=0,
+        description="The number of emails to customers and subscribers that are delayed by `daily_limit`",
     )
     alert_recipients: list[str] | None = Field(
-        default=None, description="Who gets alerts by email, without those whom they do not reach"
+        default=None,
+        description="The recipients of staff alerts by email, except those to whom the alerts cannot be "
+        "delivered",
     )
 
 

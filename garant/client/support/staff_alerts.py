@@ -32,12 +32,16 @@ class FailedCheck(Figures):
 class AlertedTarget(Figures):
     target: str
     name: str
-    down_at: Time = Field(description="When the first of the outages began")
-    up_at: Time | None = Field(description="Null while it is down or flapping")
+    down_at: Time = Field(description="When the first of the outages in this alert began")
+    up_at: Time | None = Field(
+        description="When the target came up again, or null while it is down or flapping"
+    )
     outages: int
-    down_ms: int = Field(description="Of all these outages, so far")
+    down_ms: int = Field(description="The total downtime so far of the outages in this alert")
     is_flapping: bool
-    maintenance_until: Time | None = Field(description="The end of the announced maintenance that covers it")
+    maintenance_until: Time | None = Field(
+        description="The end of the announced maintenance that covers the outage, if there is any"
+    )
     outlasts_maintenance: bool
     failed_checks: list[FailedCheck]
 
@@ -47,22 +51,30 @@ class Dependents(Figures):
     of them has left."""
 
     customers: int
-    least_left_ms: int | None = Field(description="Of their error budgets; null where none has one")
+    least_left_ms: int | None = Field(
+        description="The smallest remaining error budget among these customers, or null if none of them has "
+        "an error budget"
+    )
 
 
 class TargetsChanged(Figures):
     type: Literal["target.down", "target.up"]
     count: int
     targets: list[AlertedTarget] = Field(min_length=1)
-    dependents: Dependents | None = Field(description="Null while customers' figures are not available")
+    dependents: Dependents | None = Field(
+        description="The customers who depend on the targets, or null while the customers' figures are not "
+        "available"
+    )
 
 
 class AlertedTicket(Figures):
     ticket: str
     account: str
-    at: Time = Field(description="When it was received, or raised")
+    at: Time = Field(description="When the ticket was received, or when its severity was raised to `down`")
     was_raised: bool
-    due_at: Time | None = Field(description="Of the first response; null where none is promised")
+    due_at: Time | None = Field(
+        description="When the first response is due, or null if no response time is promised"
+    )
     is_answered: bool
 
 
@@ -94,17 +106,31 @@ class AlertedBudget(Figures):
 
 class BudgetsUsed(Figures):
     type: Literal["budget.used"] = "budget.used"
-    percent: int = Field(description="50 or 90")
+    percent: int = Field(
+        description="The alert threshold that the use of the error budgets has reached: 50 or 90 percent"
+    )
     customers: int
     count: int
-    missed: int = Field(description="How many of the subscriptions can no longer meet their period")
-    subscriptions: list[AlertedBudget] = Field(min_length=1, description="The one with the least left first")
-    targets: list[str] = Field(description="Those whose downtime did it")
-    runs_out_at: Time | None = Field(description="When the first budget does, if they stay down")
+    missed: int = Field(
+        description="How many of the subscriptions can no longer meet their uptime target in the current "
+        "period"
+    )
+    subscriptions: list[AlertedBudget] = Field(
+        min_length=1,
+        description="The affected subscriptions, starting with the smallest remaining error budget",
+    )
+    targets: list[str] = Field(description="The targets whose downtime has used the error budgets")
+    runs_out_at: Time | None = Field(
+        description="When the first error budget will run out if the targets stay down"
+    )
     earned: list[CreditSum] = Field(description="The credits that the period's downtime has earned")
-    at_stake: list[CreditSum] = Field(description="What the first credit for a breach would add")
+    at_stake: list[CreditSum] = Field(
+        description="The further credits, by currency, that would be due if each budget that is not yet "
+        "missed had enough downtime to earn its next credit"
+    )
     unmeasured_targets: list[str] = Field(
-        default=[], description="Targets that shrink these budgets because nobody measures them"
+        default=[],
+        description="The targets that are not being measured, which makes these error budgets smaller",
     )
 
 
@@ -120,9 +146,14 @@ class OutagesNearCredit(Figures):
     type: Literal["outage.near_credit"] = "outage.near_credit"
     customers: int
     count: int
-    subscriptions: list[AlertedOutage] = Field(min_length=1, description="The earliest credit first")
-    targets: list[str] = Field(description="Those that are down")
-    at_stake: list[CreditSum] = Field(description="The outages' own credits")
+    subscriptions: list[AlertedOutage] = Field(
+        min_length=1,
+        description="The affected subscriptions, sorted by the time at which the outage earns a credit",
+    )
+    targets: list[str] = Field(description="The targets that are down")
+    at_stake: list[CreditSum] = Field(
+        description="The credits, by currency, that the outages will earn if they continue"
+    )
 
 
 class AlertedRight(Figures):

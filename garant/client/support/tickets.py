@@ -30,8 +30,8 @@ class Ticket(Answer):
     kind: str
     status: str = Field(description="open, closed or withdrawn")
     sla_status: SlaStatus = Field(
-        description="How the ticket stands with its first response. no-deadline: not worked out yet; "
-        "uncovered: no response time is promised"
+        description="The ticket's status with respect to its first-response deadline. no-deadline: the "
+        "deadline has not been calculated yet. uncovered: no response time is promised"
     )
     received_at: Time
     due_at: Time | None
@@ -41,24 +41,39 @@ class Ticket(Answer):
     covered: bool | None = Field(description="Whether a first response is promised; null: not known yet")
     without_support: bool = Field(
         default=False,
-        description="Its subscription is active and its work counts, but its terms promise no response time",
+        description="Whether the ticket's subscription is active but its terms promise no response time. "
+        "Work on the ticket still counts towards the support quota",
     )
     deadline_revision: int = Field(
-        description="How many deadlines the SLA service has worked out for it; 0: none yet"
+        description="How many times the SLA service has calculated a deadline for the ticket, or 0 if it "
+        "has not done so yet"
     )
     at_risk_at: Time | None
-    response: str = Field(description="waiting, at-risk, met, missed or late, as the SLA service says")
-    late_by_ms: int | None = Field(
-        description="Open time after the due instant; elapsed time where its severity is always open"
+    response: str = Field(
+        description="The status of the first response according to the SLA service: waiting, at-risk, met, "
+        "missed (overdue and not sent yet) or late (sent after the deadline)"
     )
-    waiting_for_customer: bool = Field(description="We wrote last, and did not keep it open or hand it over")
-    assignee: str | None = Field(description="The staff id of whoever takes care of it")
+    late_by_ms: int | None = Field(
+        description="How late the first response was. Only support hours count, unless the deadline runs "
+        "around the clock"
+    )
+    waiting_for_customer: bool = Field(
+        description="Whether staff wrote last, and did not keep the ticket open for further work or hand it "
+        "over"
+    )
+    assignee: str | None = Field(description="The staff id of the person to whom the ticket is assigned")
     assigned_at: Time | None
     assigned_by: str | None
-    moved_to: str | None = Field(description="The ticket that has its emails, notes and work now")
-    resolution_due_at: Time | None = Field(default=None, description="By when it has to be closed")
+    moved_to: str | None = Field(
+        description="If the ticket was moved, the id of the ticket that now has its emails, notes and work"
+    )
+    resolution_due_at: Time | None = Field(
+        default=None, description="The deadline for closing the ticket, if it has one"
+    )
     resolution: ResolutionStatus | None = Field(
-        default=None, description="How it stands against that deadline; null: it has none, or was withdrawn"
+        default=None,
+        description="The ticket's status with respect to its resolution deadline. Null if the ticket has no "
+        "such deadline or was withdrawn",
     )
 
 
@@ -69,7 +84,9 @@ class RecordedEvent(Answer):
     sequence: int
     recorded_at: Time
     published_at: Time | None
-    author: str | None = Field(description="The staff id of whoever caused it; null for a program")
+    author: str | None = Field(
+        description="The staff id of the person who caused the event, or null if a program caused it"
+    )
     event: Annotated[
         dict[str, Any],
         BeforeValidator(lambda event: json.loads(event) if isinstance(event, str | bytes) else event),
@@ -90,7 +107,7 @@ class Note(Answer):
     note: str
     at: Time
     author: str | None
-    text: str | None = Field(description="null where it was erased")
+    text: str | None = Field(description="The text of the note, or null if it was erased")
     attachments: list[Attachment]
 
 
@@ -105,16 +122,26 @@ class TicketDetails(Ticket):
     """A ticket with its work, events, notes and emails. `messages` are the incoming emails, and `emails` are
     the outgoing emails."""
 
-    recipient: Recipient | None = Field(description="null: nobody is known, so no answer can be emailed")
-    others: list[str] = Field(description="Who else is in the thread on the customer's side")
-    copies_to: list[str] = Field(default=[], description="Those of `others` who get replies, too")
-    quota: RemainingQuota | None = Field(description="What is left of its subscription's support quota")
+    recipient: Recipient | None = Field(
+        description="The person to whom replies are emailed. Null if no recipient is known, so that no "
+        "reply can be emailed"
+    )
+    others: list[str] = Field(
+        description="The email addresses of the other people on the customer's side who are in the email "
+        "thread"
+    )
+    copies_to: list[str] = Field(
+        default=[], description="The addresses in `others` that get a copy of each reply"
+    )
+    quota: RemainingQuota | None = Field(
+        description="The remaining support quota of the ticket's subscription"
+    )
     work: list[WorkEntry]
     events: list[RecordedEvent]
     messages: list[MessageWithFiles]
     emails: list[EmailWithText]
     notes: list[Note]
-    viewers: list[Viewer] = Field(description="Who of our staff looks at it now")
+    viewers: list[Viewer] = Field(description="The staff who are viewing the ticket now")
 
 
 class LoggedWork(Ticket):
@@ -122,25 +149,34 @@ class LoggedWork(Ticket):
 
     entry: str
     has_quota: bool = Field(
-        default=True, description="Whether the terms give a quota in the year of the work"
+        default=True,
+        description="Whether the terms include a support quota for the subscription year in which the work "
+        "was done",
     )
 
 
 class Limits(Answer):
     """The size limits that the support service applies to requests."""
 
-    max_attachment_bytes: int = Field(description="How large the files of an answer or a note may be in all")
+    max_attachment_bytes: int = Field(
+        description="The maximum total size of the files that are attached to one reply or note"
+    )
 
 
 class TicketCounts(Answer):
     """The number of tickets that match each common filter, such as open, unassigned or overdue."""
 
     open: int
-    unassigned: int = Field(description="Open, and nobody takes care of them")
-    mine: int = Field(description="Open, and assigned to whoever asks (the header Garant-Author)")
+    unassigned: int = Field(description="The number of open tickets that are not assigned to anybody")
+    mine: int = Field(
+        description="The number of open tickets that are assigned to the person in the request's header "
+        "Garant-Author"
+    )
     overdue: int
     waiting_for_customer: int
-    quarantined: int = Field(description="Emails that wait for a decision by staff")
+    quarantined: int = Field(
+        description="The number of quarantined emails that staff must release or discard"
+    )
 
 
 LIST_TICKETS = Endpoint("GET", "/tickets", list[Ticket])

@@ -25,9 +25,11 @@ class OpenTickets(Answer):
     200 tickets, but the counts include all tickets."""
 
     now: Time
-    waiting: list[Ticket] = Field(description="Without a first response")
+    waiting: list[Ticket] = Field(description="The open tickets that have no first response yet")
     waiting_count: int
-    answered: list[Ticket] = Field(description="Answered, and still open; first those that wait for us")
+    answered: list[Ticket] = Field(
+        description="The open tickets that have a first response. Tickets that wait for staff come first"
+    )
     answered_count: int
 
 
@@ -35,16 +37,18 @@ class Worklist(OpenTickets):
     """Everything that needs the attention of support staff: open tickets, support quotas, unclassified work,
     quarantined emails and undelivered emails."""
 
-    quotas: list[RemainingQuota] = Field(description="The fullest first")
+    quotas: list[RemainingQuota] = Field(description="The subscriptions' support quotas, the most used first")
     unclassified: list[UnclassifiedWork]
     unclassified_count: int
     unclassified_minutes: int
     quarantined: int
-    quarantined_automatic: int = Field(description="How many of them are automatic")
+    quarantined_automatic: int = Field(description="How many of the quarantined emails are automatic emails")
     quarantined_since: Time | None
     without_deadline: int
     without_deadline_since: Time | None
-    emails: list[ListedEmail] = Field(description="Ours that may not have arrived")
+    emails: list[ListedEmail] = Field(
+        description="The outgoing emails that may not have reached their recipients"
+    )
     emails_count: int
 
 

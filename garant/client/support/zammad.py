@@ -13,7 +13,11 @@ class DeliveryResult(Answer):
     ticket: str | None
     events: list[str] = Field(description="The names of the events that were recorded, in order")
     reason: str
-    warnings: list[str] = Field(default=[], description="What was not understood, and what to change")
+    warnings: list[str] = Field(
+        default=[],
+        description="The parts of Zammad's call that support could not interpret, each with advice on what "
+        "to change",
+    )
 
 
 DELIVER_ZAMMAD_WEBHOOK = Endpoint("POST", "/zammad", DeliveryResult)
