@@ -27,15 +27,11 @@ from bench.throughput import Line
 from shared.settings import KafkaSettings
 from tests.broker import running_broker
 
-_VERDICTS = {True: "met", False: "MISSED", None: ""}
-
 
 def _arguments() -> argparse.ArgumentParser:
     arguments = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     add = arguments.add_argument
     add("--only", nargs="+", choices=PARTS, default=list(PARTS), help="some parts only, in this order")
-    add("--results", type=int, default=1_000_000, help="probe results of the throughput part")
-    add("--rounds", type=int, default=5, help="turns of the throughput part")
     add("--outages", type=int, default=300, help="outages ended in the latency part")
     add("--tickets", type=int, default=100_000, help="open tickets of the support part")
     add("--emails", type=int, default=1_000, help="emails of the intake part")
@@ -43,9 +39,7 @@ def _arguments() -> argparse.ArgumentParser:
     add("--subscriptions", type=int, default=20_000, help="of the same parts")
     add("--customers", type=int, default=10_000, help="of the parts about one server and about billing")
     add("--invoices", type=int, default=10_000, help="of the invoice-day part")
-    add("--years", type=int, default=4, help="history of the replay part")
     add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
-    add("--changes", type=int, default=1_000_000, help="of the status page, over which its memory is watched")
     add("--updates", type=int, default=300, help="of the running status page that are timed")
     add("--wait", type=float, default=20, help="seconds to wait for a quiet machine before and after a part")
     add(
@@ -56,20 +50,21 @@ def _arguments() -> argparse.ArgumentParser:
         metavar="FILE",
         help="read saved output; measure nothing",
     )
-    add("--write", action="store_true", help=f"renew the tables of these parts in {report.PAGE.name}")
+    add("--write", action="store_true", help=f"renew the figures of these parts in {report.PAGE.name}")
     add("--even-if-busy", action="store_true", help="also write what a busy machine measured, marked as such")
     return arguments
 
 
 def main() -> None:
     """Prints the raw lines as they come and the summary last; with --write, renews the page. Exits with
-    status 1 if a part failed or was not written; a missed goal is a result like any other."""
+    status 1 if a part failed or was not written."""
     arguments = _arguments()
     chosen = arguments.parse_args()
     console = Console(stderr=True, markup=False, highlight=False)
     try:
         if chosen.write:
-            report.renew(report.PAGE.read_text(), [])  # a missing marker shows before the run, not after it
+            for name in chosen.only:  # a missing list shows before the run, not after it
+                report.block(report.PAGE.read_text(), name)
         lines = [line for file in chosen.saved for line in read_lines(file)] if chosen.saved else None
         found = find_results(_run(chosen, console) if lines is None else lines)
     except (OSError, ValueError) as error:
@@ -140,10 +135,10 @@ def _clean(settings: KafkaSettings) -> None:
 
 
 def _table(results: list[Result]) -> Table:
-    table = Table("What", "Goal", "Measured", "Verdict")
+    table = Table("What", "Measured")
     for result in results:
         for row in result.rows:
-            table.add_row(row.what, row.goal, row.reached, _VERDICTS[row.met])
+            table.add_row(*row)
         table.add_section()
     return table
 

@@ -62,7 +62,6 @@ from tests.postgres_server import PostgresServer
 
 PART = "billing-rest"
 KINDS = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
-GOAL_PERCENT, LIMIT_MIB = 1.0, 256
 _ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}
 _ROUND_S = 30
 _CHANGE_S = 40
@@ -131,28 +130,15 @@ def measure(
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows for a line of `measure`."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != PART:
         return []
-    on, percent = KINDS[line["database"]], line["percent"]
-    server = f", {line['of_it_server']} % of it in the server" if line["database"] == "postgresql" else ""
     page, slowest = max(line["pages_ms"].items(), key=lambda one: one[1])
-    return [
-        Row(
-            f"Billing at rest on {on}, {line['entries']:,} ledger entries",
-            f"{GOAL_PERCENT:g} % of a core",
-            f"{percent} %{server}",
-            percent <= GOAL_PERCENT,
-        ),
-        Row("The same in 40 s with a change", "", f"{line['percent_after_change']} %", None),
-        Row("The requests of its slowest console page", "", f"{slowest} ms of processor time ({page})", None),
-        Row(
-            "Its memory",
-            f"below {LIMIT_MIB} MiB",
-            f"{line['mib']} MiB at rest, {line['peak_mib']} MiB at most",
-            line["peak_mib"] < LIMIT_MIB,
-        ),
-    ]
+    measured = (
+        f"{line['peak_mib']} MiB of memory and {line['percent']} % of a core; "
+        f"the slowest console page ({page}) needs {slowest} ms of processor time"
+    )
+    return [Row(f"Billing on {KINDS[line['database']]}, with {line['entries']:,} ledger entries", measured)]
 
 
 def _watch(every: Sequence[_Billing], seconds: int) -> list[tuple[float, float]]:

@@ -95,14 +95,14 @@ def _outcome(target: str, check: str, usual_us: float, chance: Random) -> CheckO
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] == "spool":
-        what = f"A result in the spool of an agent with {line['targets']:,} targets"
-        return [Row(what, "", f"{line['bytes_per_result']} B", None)]
-    if line["part"] != "disk":
+        what = f"A probe result in the spool of an agent with {line['targets']:,} targets"
+    elif line["part"] == "disk":
+        what = "A probe result in Kafka, on each replica"
+    else:
         return []
-    size = line["bytes_per_result"]
-    return [Row("Kafka's disk for a probe result, on each replica", "<= 15 B", f"{size} B", size <= 15)]
+    return [Row(what, f"{line['bytes_per_result']} bytes")]
 
 
 if __name__ == "__main__":

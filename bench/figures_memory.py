@@ -137,12 +137,11 @@ def _megabytes(pid: int, name: str) -> int:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "figures-memory":
         return []
-    memory = f"{line['rest_mb']} MB at rest, at most {line['peak_mb']} MB"
-    cpu = f"{line['start_cpu_s']} s to start, then {line['rest_cpu_percent']} % of a core"
+    used = f"{line['peak_mb']} MB of memory and {line['rest_cpu_percent']} % of a core"
     return [
-        Row(f"Memory of the status service with {line['customers']:,} customers", "", memory, None),
-        Row("Its processor time", "", cpu, None),
+        Row(f"The status service with {line['customers']:,} customers", used),
+        Row("Processor time for its start", f"{line['start_cpu_s']} s"),
     ]

@@ -35,7 +35,6 @@ from services.sla.app import target_states
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
-from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api as build_status
 from services.status.figures.account_api import account_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes
@@ -111,7 +110,6 @@ class Services:
                 events.TargetDeclared(name, name, 60, _CHECKS, _LOCATIONS, 3, 3, Instant(began))
             )
         engine = stack.enter_context(migrated_database("sqlite", folder, DATABASE))
-        self.alerts = AlertDispatcher(engine, self.projection, self.replica, self.budgets, "", clock)
         stack.enter_context(serve_api(self._status_api(engine), "status"))
         stack.enter_context(serve_api(self._sla_api(began), "sla"))
 

@@ -90,12 +90,12 @@ def measure(wanted: int, kind: str) -> dict[str, Any]:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "intake":
         return []
-    server, rate = "GreenMail" if line["mailbox"] == "GreenMailServer" else "Dovecot", line["per_second"]
-    reached = f"{rate:,}/s, with {line['cpu_ms_per_email']} ms of processor time each"
-    return [Row(f"Emails ingested from {server} into {line['database']}", ">= 50/s", reached, rate >= 50)]
+    server = "GreenMail" if line["mailbox"] == "GreenMailServer" else "Dovecot"
+    database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
+    return [Row(f"Emails read from {server} into {database}", f"{line['per_second']:,} a second")]
 
 
 if __name__ == "__main__":

@@ -58,9 +58,6 @@ from tests.billing.invoice_kinds import SELLER
 from tests.broker import running_broker
 from tests.databases import empty_url
 
-GOAL_MIB = 170
-"""A third below the chart's limit."""
-FLAT_MIB = 5
 _ZONE = "Europe/Zurich"
 _LANGUAGES = ("de", "fr", "it", "en")
 _TOKEN = "token-of-the-benchmark"  # noqa: S105
@@ -114,21 +111,14 @@ def measure(settings: KafkaSettings, invoices: int = 10_000, database: str = "po
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    if line.get("part") != "invoice-day":
+    """Returns the rows of the benchmarks' page for a line of this module."""
+    if line["part"] != "invoice-day":
         return []
-    what, peak, growth = (
-        f"billing, a day of {line['invoices']:,} invoices",
-        line["peak_mib"],
-        line["growth_mib"],
+    measured = (
+        f"{line['peak_with_downloads_mib']:.0f} MiB of memory at most, "
+        f"and {line['cpu_ms_an_invoice']:.0f} ms of processor time for each invoice"
     )
-    after = line["peak_with_downloads_mib"]
-    return [
-        Row(f"{what}: peak memory", f"{GOAL_MIB} MiB", f"{peak:.0f} MiB", peak <= GOAL_MIB),
-        Row(f"{what}: growth of memory", f"flat ({FLAT_MIB} MiB)", f"{growth:+.1f} MiB", growth <= FLAT_MIB),
-        Row(f"then {_DOWNLOADS} downloads at once: peak memory", "", f"{after:.0f} MiB", None),
-        Row(f"{what}: processor time an invoice", "", f"{line['cpu_ms_an_invoice']:.0f} ms", None),
-        Row(f"{what}: slowest answer of `/live`", "", f"{line['slowest_live_ms']:.0f} ms", None),
-    ]
+    return [Row(f"Billing on a day with {line['invoices']:,} invoices", measured)]
 
 
 def _subscribe(engine: Engine, count: int) -> None:

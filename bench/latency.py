@@ -208,15 +208,10 @@ def percentiles(found: list[float]) -> dict[str, float]:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "latency":
         return []
     return [
-        Row(
-            f"From a result's append to its {what}, 99th percentile",
-            "< 250 ms",
-            f"{ms['p99']} ms (median {ms['p50']} ms, slowest {ms['max']} ms)",
-            ms["p99"] < 250,
-        )
-        for what, ms in (("state", line["state_ms"]), ("credit", line["credit_ms"]))
+        Row(f"From a probe result to the {what}", f"median {ms['p50']} ms, 99th percentile {ms['p99']} ms")
+        for what, ms in (("change of state", line["state_ms"]), ("credit", line["credit_ms"]))
     ]

@@ -80,7 +80,6 @@ from shared.topics import CREDITS, DEADLINES, JOURNAL
 from tests.broker import running_broker
 from tests.databases import migrated_database
 
-GOAL_S = 30
 TARGET, ZONE = "app", BUILT_IN.zone
 _GRACE = BUILT_IN.support.news_grace_minutes * MINUTE
 _DEADLINE_EVERY_MS, _DEADLINES = 250, 1_200
@@ -319,23 +318,15 @@ def _wait(services: dict[str, Service], is_done: Callable[[], bool]) -> int:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows of the table for a line of `measure`; none for another line."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "mass credits":
         return []
-    what = "a month closes" if line["what"] == "month" else "an outage ends"
+    what = "A month closes" if line["what"] == "month" else "An outage ends"
     database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
-    goes_on = line["live_asked"] > 0 and not line["live_failed"] and line["deadlines"] > 0
-    return [
-        Row(
-            f"{line['subscriptions']:,} subscriptions on one server, {database}: {what}, to the last credit "
-            "in the ledger",
-            f"{GOAL_S} s; `/live` answers and deadlines go on meanwhile",
-            f"{line['seconds']} s; `/live` failed {line['live_failed']} of {line['live_asked']} times and "
-            f"took {line['live_slowest_s']} s at most; {line['deadlines']} deadlines were "
-            f"{line['deadline_latest_s']:.1f} s late at most",
-            line["seconds"] <= GOAL_S and goes_on,
-        )
-    ]
+    measured = f"{line['seconds']} s; deadline events were up to {line['deadline_latest_s']:.1f} s late"
+    if line["live_failed"]:
+        measured += f"; `/live` failed {line['live_failed']} of {line['live_asked']} times"
+    return [Row(f"{what} for {line['subscriptions']:,} subscriptions, on {database}", measured)]
 
 
 def main(subscriptions: str = "10000", kind: str = "sqlite") -> None:

@@ -131,14 +131,12 @@ def resident() -> int:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "memory":
         return []
-    target, subscription = line["bytes_a_target"], line["bytes_a_subscription"]
-    reached = f"{target:,} B, of which {line['of_it_in_the_uptime_projection']:,} B in the uptime projection"
     return [
-        Row("Memory of a target", "<= 1,024 B", reached, target <= 1_024),
-        Row("Memory of a subscription", "<= 4,096 B", f"{subscription:,} B", subscription <= 4_096),
+        Row("The SLA service's memory for one target", f"{line['bytes_a_target']:,} bytes"),
+        Row("The SLA service's memory for one subscription", f"{line['bytes_a_subscription']:,} bytes"),
     ]
 
 

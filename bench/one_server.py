@@ -32,7 +32,6 @@ from tests.mail.servers import mail_server
 from tests.waiting import eventually
 
 TARGETS, CUSTOMERS = 20, 20
-GOAL_MB, GOAL_PERCENT = 600, 4
 _SETTLE_S, _REST_S, _SAMPLES = 150, 120, 12
 
 
@@ -175,17 +174,8 @@ def _memory_mb(processes: Sequence[psutil.Process]) -> dict[str, float]:
 
 
 def rows(line: Line) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "one-server":
         return []
-    what = f"a server with {TARGETS} targets, at rest"
-    size, percent = line["memory_mb"], line["percent"]
-    return [
-        Row(f"Memory of {what}", f"<= {GOAL_MB} MB", f"{size} MB", size <= GOAL_MB),
-        Row(
-            f"Processor time of {what}",
-            f"<= {GOAL_PERCENT} % of a core",
-            f"{percent} %",
-            percent <= GOAL_PERCENT,
-        ),
-    ]
+    used = f"{line['memory_mb']} MB of memory and {line['percent']} % of a core"
+    return [Row(f"A whole installation with {TARGETS} targets, at rest", used)]

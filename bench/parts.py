@@ -11,7 +11,6 @@ from unittest.mock import patch
 
 from bench import (
     billing_rest,
-    count_backfill,
     disk,
     explain,
     figures,
@@ -22,19 +21,15 @@ from bench import (
     mass_credits,
     memory,
     one_server,
-    outage_import,
     probe,
     receiver,
+    replay_cost,
     restart,
     sent_invoices,
-    shared_server,
-    status,
     status_latency,
-    status_render,
     status_web,
     streams_comparison,
     support,
-    throughput,
     tickets,
     year,
 )
@@ -47,7 +42,7 @@ _DATABASES = ("sqlite", "postgresql")
 
 
 class Part(NamedTuple):
-    """What `--only` chooses, and what has a table on the page."""
+    """What `--only` chooses, and what has a list of figures on the page."""
 
     measure: Callable[[KafkaSettings, Namespace], Iterable[Line]]
     """Gets a topic prefix of its own, and the command's options."""
@@ -55,10 +50,6 @@ class Part(NamedTuple):
     """Each gets every line, and returns nothing for those of others."""
     options: tuple[str, ...] = ()
     """The options that change what it measures."""
-
-
-def _throughput(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield from throughput.measure(settings, 1_000, chosen.results, chosen.rounds)
 
 
 def _latency(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -78,8 +69,12 @@ def _figures_memory(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line
 
 
 def _replay(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield alone(year.measure_replay)
-    yield alone(year.measure_growth, chosen.years)
+    line = replay_cost.measure("1,000 targets", year.replay_lines(year.Vendor().history(1)))
+    assert line["digest"] == year.DIGEST, f"the year has another digest: {line}"
+    yield line
+    for count in (chosen.customers // 10, chosen.customers, chosen.customers * 10):
+        lines = year.replay_lines(year.one_server(count))
+        yield replay_cost.measure(f"{count:,} subscriptions on one server", lines)
 
 
 def _agent(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -117,9 +112,6 @@ def _tickets(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
 
 
 def _status(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield alone(status.measure, 500, 10, 1_000)
-    yield alone(status.memory, chosen.changes, 500, 20)
-    yield from status_render.measure()
     yield status_web.measure()
     yield status_latency.measure(settings, 500, chosen.updates, 0.5)
 
@@ -134,22 +126,8 @@ def _kafka_streams(settings: KafkaSettings, _: Namespace) -> Iterator[Line]:
     yield from streams_comparison.measure(settings)
 
 
-def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield shared_server.measure(chosen.customers // 10)
-    yield shared_server.measure_beside_baseline(chosen.customers * 10)
-
-
-def _outage_import(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    yield alone(outage_import.measure)
-
-
-def _count_backfill(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    yield alone(count_backfill.measure)
-
-
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield from explain.measure(settings, subscriptions=chosen.customers)
-    yield from explain.measure_growth(settings)
+    yield from explain.measure(settings, chosen.customers)
 
 
 def _figures(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -174,17 +152,13 @@ def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
 
 PARTS = {
     "one-server": Part(_one_server, (one_server.rows,)),
-    "throughput": Part(_throughput, (throughput.rows,), ("results", "rounds")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
     "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
     "figures-memory": Part(_figures_memory, (figures_memory.rows,), ("customers",)),
-    "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
-    "outage-import": Part(_outage_import, (outage_import.rows,)),
-    "count-backfill": Part(_count_backfill, (count_backfill.rows,)),
-    "replay": Part(_replay, (year.rows,), ("years",)),
+    "replay": Part(_replay, (replay_cost.rows,), ("customers",)),
     "explain": Part(_explain, (explain.rows,), ("customers",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
     "receiver": Part(_receiver, (receiver.rows,)),
@@ -196,9 +170,5 @@ PARTS = {
     "intake": Part(_intake, (intake.rows,), ("emails",)),
     "tickets": Part(_tickets, (tickets.rows,)),
     "figures": Part(_figures, (figures.rows,), ("customers",)),
-    "status": Part(
-        _status,
-        (status.rows, status_render.rows, status_web.rows, status_latency.rows),
-        ("changes", "updates"),
-    ),
+    "status": Part(_status, (status_web.rows, status_latency.rows), ("updates",)),
 }

@@ -159,23 +159,16 @@ def _punctuality(arrivals: list[float]) -> dict[str, Any]:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "agent":
         return []
     asked = line["asked_per_second"]
     rate = min(asked, line["per_second"])  # a run of 15.5 s may hold 16 slots
-    if asked > 1_000:
-        reached = f"{rate:,}/s, with {line['cpu_share'] * 100:.0f} % of a core"
-        return [
-            Row(
-                f"TCP checks of one agent that is asked for {asked:,}/s", ">= 5,000/s", reached, rate >= 5_000
-            )
-        ]
-    within = line["started_within_20_ms_percent"]
-    reached = f"{within} % (seen by the listener: {line['listener']['within_20_ms_percent']} %)"
-    return [
-        Row(f"Checks started within 20 ms of their slot, at {asked:,}/s", ">= 99 %", reached, within >= 99)
-    ]
+    measured = (
+        f"it makes {rate:,} with {line['cpu_share'] * 100:.0f} % of a core, "
+        f"and starts {line['started_within_20_ms_percent']} % within 20 ms of their slot"
+    )
+    return [Row(f"One agent, asked for {asked:,} checks a second", measured)]
 
 
 def main() -> None:

@@ -97,13 +97,12 @@ def measure(kafka: KafkaSettings, agents: int = 10, targets: int = 1_000, slots:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "receiver":
         return []
     what = f"The receiver, for {line['agents']} agents with {line['targets']:,} targets each"
-    reached = (
-        f"{line['cpu_share'] * 100:.1f} % of a core and {line['memory_mib']} MiB; "
-        f"{line['published']:,} of {line['expected']:,} results"
+    measured = (
+        f"{line['memory_mib']} MiB of memory and {line['cpu_share'] * 100:.1f} % of a core; "
+        f"{line['published']:,} of {line['expected']:,} results arrived"
     )
-    is_met = line["cpu_share"] < 0.2 and line["published"] >= line["expected"]
-    return [Row(what, "< 20 % of a core", reached, is_met)]
+    return [Row(what, measured)]

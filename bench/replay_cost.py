@@ -1,61 +1,50 @@
-"""What the whole command `garant replay FILE` costs, in this checkout or in another one."""
+"""Measures the whole command `garant replay FILE`, including its start."""
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from collections.abc import Iterable
 from pathlib import Path
-from typing import NamedTuple
+from statistics import median
+from typing import Any
+
+from bench.row import Row
 
 # Linux counts a parent's memory towards the peak of its child, so a small process has to start the command.
 _LAUNCHER = """
 import resource, subprocess, sys
-command = [sys.executable, "-c", "from cli.main import run; run()", "replay", sys.argv[1]]
-subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
-used = resource.getrusage(resource.RUSAGE_CHILDREN)
-print(used.ru_utime + used.ru_stime, used.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10))
+subprocess.run([sys.executable, "-m", "garant", "replay", sys.argv[1]], stdout=subprocess.DEVNULL, check=True)
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10))
 """
+_ROUNDS = 3
 
 
-class Cost(NamedTuple):
-    """The processor time and the peak memory of a replay, the digest that it printed, and its wall time."""
-
-    cpu_s: float
-    mib: float
-    digest: str
-    wall_s: float = 0
-
-
-def compile_source(checkout: Path, folder: Path) -> None:
-    """Replays nothing, so that no measured replay pays for compiling its source into `folder`."""
-    (empty := folder / "empty").touch()
-    measure_cost(checkout, empty, folder)
-
-
-@contextmanager
-def replay_together(checkouts: Sequence[Path], file: Path, folder: Path) -> Iterator[list[Future[Cost]]]:
-    """Replays `file` with all checkouts at once. On Linux they and the caller take turns on one core, so that
-    a machine whose speed drifts slows them all alike."""
-    cores = os.sched_getaffinity(0) if sys.platform == "linux" else set()
-    if cores:
-        os.sched_setaffinity(0, {min(cores)})
-    try:
-        with ThreadPoolExecutor(len(checkouts)) as threads:
-            yield [threads.submit(measure_cost, checkout, file, folder) for checkout in checkouts]
-    finally:
-        if cores:
-            os.sched_setaffinity(0, cores)
+def measure(what: str, lines: Iterable[bytes]) -> dict[str, Any]:
+    """Replays the history in `lines` three times. Returns the median time, the peak memory and the digest.
+    `what` describes the history on the benchmarks' page."""
+    with tempfile.TemporaryDirectory() as folder:
+        file, times = Path(folder) / "history.jsonl", []
+        with file.open("wb") as written:
+            written.writelines(lines)
+        for _ in range(_ROUNDS):
+            began = time.monotonic()
+            command = [sys.executable, "-c", _LAUNCHER, str(file)]
+            done = subprocess.run(command, capture_output=True, text=True, check=True)
+            times.append(time.monotonic() - began)
+    return {
+        "part": "replay",
+        "what": what,
+        "wall_s": round(median(times), 1),
+        "mib": round(float(done.stdout)),
+        "digest": done.stderr.partition("digest ")[2].split()[0],
+    }
 
 
-def measure_cost(checkout: Path, file: Path, folder: Path) -> Cost:
-    """Replays `file` with the code in `checkout`, where `python -c` looks for modules first."""
-    environment = {"PYTHONPYCACHEPREFIX": str(folder / "compiled")}
-    command, began = [sys.executable, "-c", _LAUNCHER, str(file)], time.monotonic()
-    done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=True)
-    cpu_s, mib = map(float, done.stdout.split())
-    return Cost(cpu_s, mib, done.stderr.partition("digest ")[2].split()[0], time.monotonic() - began)
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' page for a line of this module."""
+    if line["part"] != "replay":
+        return []
+    return [Row(f"A year with {line['what']}", f"{line['wall_s']} s, in {line['mib']} MiB of memory")]

@@ -111,7 +111,6 @@ def measure(
         "cpu_s": sorted(each["cpu_s"] for each in found)[turns // 2],
         "ready_with_nothing_s": nothing["ready_s"],
         "mb_above_nothing": round(max(each["rss_mb"] for each in found) - nothing["rss_mb"]),
-        "mb_allowed": round((targets + 4 * subscriptions) / 1024),
         "loop_of_10_million_s": loop_s(),
     }
 
@@ -205,13 +204,11 @@ class Service:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "restart":
         return []
-    ready, above, allowed = line["ready_s"], line["mb_above_nothing"], line["mb_allowed"]
     owned = f"{line['targets']:,} targets and {line['subscriptions']:,} subscriptions"
-    reached = f"{ready} s ({line['ready_with_nothing_s']} s without data)"
     return [
-        Row(f"Ready after `kill -9`, with {owned}", "< 10 s", reached, ready < 10),
-        Row("Memory of the service for that data", f"<= {allowed} MiB", f"{above} MiB", above <= allowed),
+        Row(f"Restart with {owned}", f"{line['ready_s']} s ({line['ready_with_nothing_s']} s without data)"),
+        Row("Additional memory for that data", f"{line['mb_above_nothing']} MiB"),
     ]

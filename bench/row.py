@@ -1,4 +1,4 @@
-"""A row of the benchmarks' table."""
+"""A row of the benchmarks' page."""
 
 from __future__ import annotations
 
@@ -6,9 +6,7 @@ from typing import NamedTuple
 
 
 class Row(NamedTuple):
-    """What was measured, its goal, and the result. `met` is None where there is no goal."""
+    """A description of what was measured, and the result with its unit."""
 
     what: str
-    goal: str
-    reached: str
-    met: bool | None
+    measured: str

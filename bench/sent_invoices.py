@@ -1,4 +1,4 @@
-"""Measures how much support's database grows for each invoice that it sends, today and in the baseline.
+"""Measures how much support's database grows for each invoice that it sends.
 
 Billing's code writes real PDFs for made-up customers; support's code queues their emails, records that the
 relay has accepted them, and packs them. The first invoices are not counted: they take the room for emails
@@ -14,43 +14,40 @@ from base64 import b64encode
 from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from hashlib import sha256
-from importlib.util import find_spec
 from io import BytesIO
 from pathlib import Path
 from random import Random
 from statistics import mean
-from time import process_time
 from typing import Any
 
 from msgspec import structs
 from PIL import Image, ImageDraw, ImageFont
 from sqlalchemy import Engine
 
-from bench.baseline import NO_BASELINE, call_in_baseline
 from bench.row import Row
+from garant.choices import Language
+from garant.client.billing.customers import Customer
+from garant.client.billing.seller import Seller
+from garant.client.support.profile import Brand
+from garant.money import Amount, format_amount
+from garant.time import HOUR
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.parties import rates_for
 from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, write_invoice
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import draft_invoice
-from services.support.email.outbox import get_email, record_result, select_due_emails
-from services.support.email.smtp_client import Accepted
+from services.support.email.sending.outbox import get_email, record_result, select_due_emails
+from services.support.email.sending.packed_emails import pack_next_email
+from services.support.email.sending.smtp_client import Accepted
+from services.support.installation.profile.logo import encode_logo
+from services.support.installation.profile.store import update_profile
 from services.support.notifications.invoice_emails import queue_invoice_email
-from services.support.profile.logo import encode_logo
-from services.support.profile.store import update_profile
 from services.support.settings import SupportSettings
-from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.seller import Seller
-from shared.contracts.support.profile import Brand
-from shared.contracts.support.requests.invoice_email import InvoiceEmail
-from shared.database import read_transaction, wall_clock, write_transaction
-from shared.locales.locale import Language
-from shared.money import Amount, format_amount
-from shared.time import HOUR
+from shared.clock import wall_clock
+from shared.database import read_transaction, write_transaction
+from shared.requests.support.invoice_email import InvoiceEmail
 from tests.support.helper import support_database
 
-GOAL_BYTES = 7_300
-"""A tenth of what an invoice without a logo took before emails were packed."""
 _DATABASES = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
 _AT_ONCE = 10
 _NOT_COUNTED = 2 * _AT_ONCE
@@ -74,56 +71,26 @@ _LANGUAGES: tuple[Language, ...] = ("de", "fr", "it", "en")
 
 
 def measure(invoices: int = 400) -> dict[str, Any]:
-    """Today's figures and the baseline's, which are None without it. With 400 `invoices`, each language needs
-    one new base, as in a long run. In the baseline all take the same room, so a quarter is enough."""
-    old = call_in_baseline(measure_growth, invoices // 4)
-    return {"part": "sent-invoices", "invoices": invoices, "new": measure_growth(invoices), "old": old}
+    """Returns the bytes that each invoice adds. With 400 `invoices`, each language needs one new base email,
+    as in a long run."""
+    brand = make_brand()
+    emails = list(write_invoice_emails(_NOT_COUNTED + invoices, brand))
+    line = {"part": "sent-invoices", "invoices": invoices, "pdf": mean(len(one.pdf) for one in emails)}
+    for kind in _DATABASES:
+        with tempfile.TemporaryDirectory() as folder, support_database(kind, Path(folder)) as engine:
+            with write_transaction(engine) as connection:
+                update_profile(connection, {"colour": brand.colour, "png": brand.png})
+            before = _send(engine, emails[:_NOT_COUNTED])
+            line[kind] = (_send(engine, emails[_NOT_COUNTED:]) - before) / invoices
+    return line
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    if line.get("part") != "sent-invoices":
+    """Returns the rows of the benchmarks' page for a line of this module."""
+    if line["part"] != "sent-invoices":
         return []
-
-    def compare(brand: str, figure: str, shape: str) -> str:
-        old = f"baseline {line['old'][brand][figure]:{shape}}" if line["old"] else NO_BASELINE
-        return f"{line['new'][brand][figure]:{shape}} ({old})"
-
-    found = [
-        Row(
-            f"support's database, bytes for each sent invoice {brand}, {name}",
-            f"{GOAL_BYTES:,}",
-            compare(brand, kind, ",.0f"),
-            figures[kind] <= GOAL_BYTES,
-        )
-        for brand, figures in line["new"].items()
-        for kind, name in _DATABASES.items()
-    ]
-    return [
-        *found,
-        Row("bytes of a PDF without a logo", "", compare("without a logo", "pdf", ",.0f"), None),
-        Row("processor time to write it, ms", "", compare("without a logo", "typeset_ms", ".0f"), None),
-        Row("processor time to store its email, ms", "", compare("without a logo", "store_ms", ".0f"), None),
-    ]
-
-
-def measure_growth(invoices: int) -> dict[str, dict[str, float]]:
-    """Bytes and processor time for each of so many `invoices`, without a logo and with one."""
-    found = {}
-    for name, brand in (("without a logo", Brand()), ("with a logo", make_brand())):
-        began = process_time()
-        emails = list(write_invoice_emails(_NOT_COUNTED + invoices, brand))
-        figures = {"typeset_ms": (process_time() - began) / len(emails) * 1_000}
-        figures["pdf"] = mean(len(one.pdf) for one in emails)
-        began = process_time()
-        for kind in _DATABASES:
-            with tempfile.TemporaryDirectory() as folder, support_database(kind, Path(folder)) as engine:
-                with write_transaction(engine) as connection:
-                    update_profile(connection, {"colour": brand.colour, "png": brand.png})
-                before = _send(engine, emails[:_NOT_COUNTED])
-                figures[kind] = (_send(engine, emails[_NOT_COUNTED:]) - before) / invoices
-        figures["store_ms"] = (process_time() - began) / len(emails) / len(_DATABASES) * 1_000
-        found[name] = figures
-    return found
+    sizes = ", ".join(f"{line[kind]:,.0f} bytes on {name}" for kind, name in _DATABASES.items())
+    return [Row(f"A sent invoice of {line['pdf'] / 1_000:.0f} kB in support's database", sizes)]
 
 
 def make_brand() -> Brand:
@@ -205,11 +172,8 @@ def _send(engine: Engine, emails: Sequence[InvoiceEmail]) -> int:
             for due in select_due_emails(connection, wall_clock(), _AT_ONCE, ()):
                 sent[due.id] = sha256(due.data).digest()
                 record_result(connection, due, Accepted("2.0.0 Ok: queued as 4XyZ1k2Lm3z9sQ7"), wall_clock())
-        if find_spec("services.support.email.packed_emails"):  # the baseline has none
-            from services.support.email.packed_emails import pack_next_email
-
-            while pack_next_email(engine):
-                pass
+        while pack_next_email(engine):
+            pass
         size = _read_size(engine)
     with read_transaction(engine) as connection:
         assert len(sent) == len(emails)

@@ -157,10 +157,8 @@ async def _changed(client: httpx.AsyncClient, target: str, before: bytes) -> flo
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "status latency":
         return []
-    ms, within = line["page_ms"], line["under_500_ms_percent"]
-    what = f"Changes on the page within 500 ms of the result's append, {line['components']} components"
-    reached = f"{within} % (median {ms['p50']} ms, 99th percentile {ms['p99']} ms)"
-    return [Row(what, ">= 99 %", reached, within >= 99)]
+    what, ms = f"From a probe result to a status page with {line['components']} components", line["page_ms"]
+    return [Row(what, f"median {ms['p50']} ms, 99th percentile {ms['p99']} ms")]

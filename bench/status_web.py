@@ -189,9 +189,8 @@ def measure(
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "status web":
         return []
-    rate = line["requests_per_second"]
-    reached = f"{rate:,}/s (99 % within {line['p99_ms']} ms)"
-    return [Row("Page requests, with the clients on the same cores", ">= 5,000/s", reached, rate >= 5_000)]
+    measured = f"{line['requests_per_second']:,} a second, 99 % of them within {line['p99_ms']} ms"
+    return [Row("Requests that the status page answers", measured)]

@@ -36,8 +36,6 @@ from tests.broker import running_broker
 
 RESULTS: Mapping[int, int] = {250: 10_000_000, 1: 3_000_000}
 """How many results are read, by the size of their records."""
-GOALS: Mapping[int, int] = {250: 2, 1: 1}
-"""How many times as fast the worker must be."""
 _SOURCES = Path(__file__).with_name("kafka_streams")
 _FEWEST_SLOTS = 40
 """With fewer, the fleet has no whole outage."""
@@ -82,16 +80,15 @@ def measure(
 
 
 def rows(line: Line) -> list[Row]:
-    """The row of a line that compares the worker with Kafka Streams."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "streams":
         return []
-    what = f"Probe results, {throughput.in_records(line['record_size'])}, beside Kafka Streams exactly-once"
-    goal = GOALS[line["record_size"]]
+    size = line["record_size"]
+    what = "One result in each record" if size == 1 else f"{size} results in each record"
     if "not_measured" in line:
-        return [Row(what, f">= {goal}x", f"not measured: {line['not_measured']}", None)]
-    reached = f"{line['ratio']:.2f}x ({line['worker']:,}/s beside {line['streams']:,}/s)"
-    reached += f"; {line['ratio_with_warm_up']:.2f}x with the JVM's warm-up"
-    return [Row(what, f">= {goal}x", reached, line["ratio"] >= goal)]
+        return [Row(what, f"not measured: {line['not_measured']}")]
+    speeds = f"Garant applies {line['worker']:,} results a second and Kafka Streams {line['streams']:,}"
+    return [Row(what, f"{speeds}, a ratio of {line['ratio']:.2f}")]
 
 
 def _compile(folder: Path) -> list[str]:
@@ -135,7 +132,7 @@ def main() -> None:
             with closing(KafkaAdminClient(bootstrap_servers=bootstrap)) as admin:
                 admin.delete_topics([name for name in admin.list_topics() if name.startswith(prefix)])
     for row in found:
-        print(f"{row.what}: {row.reached}; goal {row.goal}")
+        print(f"{row.what}: {row.measured}")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""Measures the SLA projection with 100,000 open tickets: events a second, and the time to compute a deadline.
+"""Measures the SLA projection with 100,000 open tickets: how many events it applies in a second.
 
 There is no broker: the projection gets journal entries as bytes and returns emitted events as bytes, with
-digests, as in the service. *reading* only decodes and digests the same bytes.
+digests, as in the service.
 """
 
 from __future__ import annotations
@@ -18,17 +18,14 @@ from typing import Any
 from bench.row import Row
 from garant import events
 from garant.events import Severity
-from garant.events.codec import decode_entry_with_event, encode, encode_entry
+from garant.events.codec import encode, encode_entry
 from garant.money import Amount
-from garant.terms import BUILT_IN
-from garant.time import HOUR, Instant, parse_instant
-from services.sla.projections.engine.history import EMPTY_DIGEST, History, extend_digest
+from garant.time import Instant, parse_instant
+from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
-from services.sla.projections.measures.support_hours import SupportHours
 
 _MONDAY = parse_instant("2026-11-23T07:00:00.000Z")
 _ACCOUNTS = 1_000
-_MIN_PER_SECOND, _MAX_DEADLINE_US = 100_000, 50
 _SEVERITIES: tuple[Severity, ...] = ("serious", "moderate", "limited")
 
 
@@ -44,41 +41,16 @@ def measure(tickets: int, event_count: int) -> dict[str, Any]:
         "events_per_second": many["per_second"],
         "two_processes_per_second": sum(one["per_second"] for one in both),
         "emitted_per_event": many["emitted_per_event"],
-        "reading_per_second": _read_only(event_count),
-        "deadline_us": deadline_us(),
     }
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows for a line of `measure`. The goal for events is that of one process."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "support":
         return []
-    one, two, deadline = line["events_per_second"], line["two_processes_per_second"], line["deadline_us"]
-    return [
-        Row(
-            f"Events applied with {line['open_tickets']:,} open tickets",
-            f">= {_MIN_PER_SECOND:,}/s",
-            f"{one:,}/s in one process, {two:,}/s in two",
-            one >= _MIN_PER_SECOND,
-        ),
-        Row(
-            "The deadline of one ticket",
-            f"< {_MAX_DEADLINE_US} us",
-            f"{deadline} us",
-            deadline < _MAX_DEADLINE_US,
-        ),
-    ]
-
-
-def deadline_us(tickets: int = 20_000) -> float:
-    """Returns the time (µs) to compute when a ticket is at risk and due, on average over a year."""
-    hours = SupportHours(BUILT_IN.zone, BUILT_IN.support)
-    arrivals = [_MONDAY + number * 26 * 60_000 for number in range(tickets)]
-    began = time.perf_counter()
-    for arrival in arrivals:
-        hours.after(arrival, 18 * HOUR)
-        hours.after(arrival, 27 * HOUR // 2)
-    return round((time.perf_counter() - began) / tickets * 1e6, 2)
+    one, two = line["events_per_second"], line["two_processes_per_second"]
+    what = f"Ticket events applied with {line['open_tickets']:,} open tickets"
+    return [Row(what, f"{one:,} a second in one process, {two:,} in two")]
 
 
 def _apply_events(tickets: int, event_count: int) -> tuple[dict[str, Any], int]:
@@ -103,15 +75,6 @@ def _apply_events(tickets: int, event_count: int) -> tuple[dict[str, Any], int]:
         "per_second": round(event_count / took),
         "emitted_per_event": round(emitted / event_count, 2),
     }, opening
-
-
-def _read_only(event_count: int) -> int:
-    lines, digest = list(_ticket_events(100, event_count)), EMPTY_DIGEST
-    began = time.perf_counter()
-    for data in lines:
-        decode_entry_with_event(data)
-        digest = extend_digest(digest, data)
-    return round(event_count / (time.perf_counter() - began))
 
 
 def _ticket_events(tickets: int, event_count: int) -> Iterator[bytes]:

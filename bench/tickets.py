@@ -176,13 +176,13 @@ def _time(ask: Any) -> list[float]:
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
-    """Returns the rows of the benchmarks' table for a line of this module."""
+    """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "tickets":
         return []
-    stored = f"{line['customers']:,} customers and {line['tickets']:,} tickets ({line['database']})"
+    database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
     median, slowest = max((times[0], page) for page, times in line["ms"].items())
-    what = f"The console's slowest page with {stored}, median"
-    return [Row(what, "< 100 ms", f"{median} ms ({slowest})", median < 100)]
+    what = f"The slowest ticket page with {line['tickets']:,} tickets on {database}"
+    return [Row(what, f"{median} ms ({slowest})")]
 
 
 if __name__ == "__main__":

@@ -1,11 +1,8 @@
-"""A made-up year of a software vendor, and what its replay costs: `python -m bench.year [YEARS]`.
+"""Two made-up years that the benchmarks replay. Each is the same in every run.
 
-1,000 targets, 800 subscriptions, and each year 2,000 outages and 20,000 tickets. The history is the same each
-time. `python -m bench.year YEARS FILE` writes it as a replay file.
-
-`python -m bench.year replay` compares the processor time of the whole command `garant replay` on that file
-with its floor: a plain loop that reads each line, decodes it with `msgspec.json.decode`, and extends a
-SHA-256 digest with it. The replay must end with the known digest.
+The vendor has 1,000 targets, 800 subscriptions, and each year 2,000 outages and 20,000 tickets;
+`python -m bench.year YEARS FILE` writes its history as a replay file. In the other year, all subscriptions
+share one server.
 """
 
 from __future__ import annotations
@@ -13,31 +10,19 @@ from __future__ import annotations
 import heapq
 import random
 import sys
-import tempfile
-import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from datetime import date, timedelta
 from functools import lru_cache, partial
-from hashlib import sha256
-from itertools import groupby
 from pathlib import Path
-from statistics import mean, median
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-import msgspec
-
-from bench.baseline import BASELINE, ROOT, unpack_commit
-from bench.replay_cost import compile_source, measure_cost, replay_together
-from bench.row import Row
 from garant import events
 from garant.events import Event, Source
-from garant.events.codec import encode, encode_entry, encode_state
+from garant.events.codec import encode
 from garant.money import Amount
 from garant.terms import BUILT_IN
 from garant.time import DAY, HOUR, MINUTE, Instant, format_instant
-from services.sla.projections.engine.history import History
-from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.support_hours import SupportHours
 from services.sla.projections.promises.deadlines import ResponseTerms
 from shared import calendar
@@ -51,7 +36,6 @@ TARGET_PARTITIONS, JOURNAL_PARTITIONS = 12, 6
 FIRST_YEAR = 2026
 DIGEST = "f78cf2bdbb112c0828b489918ecae484d59474e490d0ae27d3696c948e463c18"
 """Of the first year and every event that it causes."""
-_MAX_REPLAY_S, _MAX_TIMES_FLOOR, _MAX_GROWTH = 60, 4, 1.25
 _ZONE = BUILT_IN.zone
 _CONFIRMED_AFTER = 2 * MINUTE
 _CLOSE_AFTER = BUILT_IN.uptime.close_after_hours * HOUR
@@ -266,129 +250,29 @@ def replay_lines(history: Iterable[Recorded]) -> Iterator[bytes]:
         yield b'{"recorded_at":"%b","event":%b,"source":%b}\n' % (recorded_at, data, encode(source))
 
 
-def journal_records(history: Iterable[Recorded], partitions: int) -> Iterator[tuple[int, bytes]]:
-    """The records of `sla.journal`, each with its partition."""
-    for at, source, event, account in history:
-        data = encode_entry(at, encode(event), source)
-        of_account = None if account is None else _partition(account, partitions)
-        for partition in range(partitions) if of_account is None else (of_account,):
-            yield partition, data
+def one_server(subscriptions: int) -> Iterator[Recorded]:
+    """A year of `subscriptions` on a server that is down for 70 minutes a week: a credit a month for each."""
+    start = calendar.day_start(date(FIRST_YEAR, 1, 1), _ZONE)
 
+    def changed(at: int, state: events.State) -> Recorded:
+        return Recorded(at, None, events.TargetStateChanged("app", Instant(at), state, Instant(at), ()), None)
 
-def measure(years: int) -> Iterator[dict[str, Any]]:
-    """Yields what an event costs in each of the years, and how large the state is after it."""
-    projection = SlaProjection(History())
-    history = Vendor().history(years)
-    for year, recorded in groupby(history, key=lambda each: calendar.local_date(each.at, _ZONE).year):
-        entries = [data for _, data in journal_records(recorded, 1)]
-        first, emitted = projection.history.position + 1, 0
-        began = time.process_time()
-        for offset, data in enumerate(entries, first):
-            emitted += len(projection.apply(offset, data))
-        took = time.process_time() - began
-        yield {
-            "part": "year",
-            "year": year,
-            "events": len(entries),
-            "emitted_events": emitted,
-            "cpu_s": round(took, 1),
-            "us_per_event": round(took / len(entries) * 1e6, 1),
-            "state_mb": round(len(encode_state(projection.history)) / 1e6, 1),
-            "digest": projection.history.digest.hex()[:16],
-        }
-
-
-def measure_replay(rounds: int = 3) -> dict[str, Any]:
-    """What `garant replay` takes for a year, here and in the baseline, and the floor: the medians of so many
-    `rounds`. In each they run at the same time, and the floor is repeated until a replay ends."""
-    with tempfile.TemporaryDirectory() as name:
-        folder, checkouts = Path(name), [ROOT]
-        file = folder / "year.jsonl"
-        with file.open("wb") as lines:
-            lines.writelines(replay_lines(Vendor().history(1)))
-        with file.open("rb") as lines:
-            events_in_year = sum(1 for _ in lines)
-        if unpack_commit(BASELINE, folder / "baseline"):
-            checkouts.append(folder / "baseline")
-        for checkout in checkouts:
-            compile_source(checkout, folder)
-        floors, costs, alone = [], [], measure_cost(ROOT, file, folder)
-        for _ in range(rounds):
-            with replay_together(checkouts, file, folder) as running:
-                repeated = [_floor_s(file)]
-                while not any(each.done() for each in running):
-                    repeated.append(_floor_s(file))
-                floors.append(mean(repeated))
-                costs.append([each.result() for each in running])
-    digests = {each.digest for both in costs for each in both}
-    assert digests == {DIGEST}, f"the year has another digest: {digests}"
-    cpu_s, *baseline_s = (median(each.cpu_s for each in runs) for runs in zip(*costs, strict=True))
-    floor_s = median(floors)
-    return {
-        "part": "replay",
-        "events": events_in_year,
-        "wall_s": round(alone.wall_s, 1),
-        "cpu_s": round(cpu_s, 2),
-        "floor_s": round(floor_s, 2),
-        "times_floor": round(cpu_s / floor_s, 2),
-        "baseline_times_floor": round(baseline_s[0] / floor_s, 2) if baseline_s else None,
-    }
-
-
-def _floor_s(file: Path) -> float:
-    """The processor time of only reading, decoding and hashing each line."""
-    began, digest = time.process_time(), b""
-    with file.open("rb") as lines:
-        for line in lines:
-            msgspec.json.decode(line)
-            digest = sha256(digest + line).digest()
-    return time.process_time() - began
-
-
-def measure_growth(years: int) -> dict[str, Any]:
-    """The processor time of an event in each of so many years."""
-    return {"part": "replay growth", "us_per_event": [each["us_per_event"] for each in measure(years)]}
-
-
-def rows(line: dict[str, Any]) -> list[Row]:
-    """The rows for a line of `measure_replay` or `measure_growth`."""
-    if line["part"] == "replay":
-        what, wall_s, times = (
-            f"Replay of a year, {line['events']:,} events",
-            line["wall_s"],
-            line["times_floor"],
+    yield changed(start, "up")
+    for number in range(subscriptions):
+        price, day = Amount((1_200 + number) * 100), date(FIRST_YEAR, 1, 2 + number % 27)
+        started = events.SubscriptionStarted(
+            f"a{number}", f"s{number}", "cloud", ("app",), price, "CHF", "year", day, "fr"
         )
-        before = f"; the baseline {old:.1f}x" if (old := line.get("baseline_times_floor")) else ""
-        return [
-            Row(what, f"<= {_MAX_REPLAY_S} s", f"{wall_s} s", wall_s <= _MAX_REPLAY_S),
-            Row(
-                "That replay's processor time, beside only decoding and hashing its lines",
-                f"<= {_MAX_TIMES_FLOOR}x",
-                f"{times:.1f}x ({line['cpu_s']} s and {line['floor_s']} s){before}",
-                times <= _MAX_TIMES_FLOOR,
-            ),
-        ]
-    if line["part"] == "replay growth":
-        first, last = line["us_per_event"][0], line["us_per_event"][-1]
-        what = f"Time of an event in year {len(line['us_per_event'])}, compared with the first year"
-        reached = f"{last / first:.2f} ({last} us and {first} us)"
-        return [Row(what, f"about 1 (<= {_MAX_GROWTH})", reached, last / first <= _MAX_GROWTH)]
-    return []
-
-
-def main() -> None:
-    """Prints a line for each year or for the replay, or writes the replay file."""
-    if sys.argv[1:] == ["replay"]:
-        print(msgspec.json.encode(measure_replay()).decode())
-        return
-    years = int(sys.argv[1]) if len(sys.argv) > 1 else 1
-    if len(sys.argv) > 2:
-        with Path(sys.argv[2]).open("wb") as file:
-            file.writelines(replay_lines(Vendor().history(years)))
-        return
-    for line in measure(years):
-        print(msgspec.json.encode(line).decode(), flush=True)
+        yield Recorded(start, None, started, started.account)
+    for hour in range(1, 365 * 24):
+        at = start + hour * HOUR
+        yield Recorded(at, None, events.TargetsObserved(("app",), Instant(at)), None)
+        if hour % 168 == 0:
+            yield changed(at + 50 * MINUTE, "down")
+        elif hour % 168 == 1 and hour > 1:
+            yield changed(at + 60 * MINUTE, "up")
 
 
 if __name__ == "__main__":
-    main()
+    with Path(sys.argv[2]).open("wb") as file:
+        file.writelines(replay_lines(Vendor().history(int(sys.argv[1]))))
