@@ -1,4 +1,4 @@
-"""The benchmarks' page has a table for each part, and `python -m bench` renews only what it measured well."""
+"""The benchmarks' page has figures for each part, and `python -m bench` renews only what it measured well."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ LINES = {
 
 
 @pytest.mark.parametrize("name", PARTS)
-def test_the_page_has_a_table_and_a_command_for_each_part(name):
-    table = report.block(PAGE, name)
-    assert table.startswith("| what | goal | measured | verdict |\n")
-    assert f"`python -m bench --only {name}" in table
+def test_the_page_has_figures_and_a_command_for_each_part(name):
+    assert re.fullmatch(r"(- .+: .*\d.*\n)+\n\*`.+`, 20.+ cores\.\*", report.block(PAGE, name))
 
 
 def test_the_page_has_no_raw_lines():
     assert '"part"' not in PAGE
 
 
-def test_the_missed_goals_at_the_top_are_those_of_the_tables():
-    assert report.renew(PAGE, []) == PAGE
+def test_a_part_without_a_list_on_the_page_is_refused_before_anything_is_measured(bench, capsys):
+    report.PAGE.write_text(PAGE.replace("--only disk", "--only other"))
+    assert bench("--only", "disk", "--write") == 2
+    assert capsys.readouterr().out == ""
 
 
 def test_no_part_makes_rows_of_the_lines_of_others():
@@ -80,12 +80,10 @@ def renewed():
     return {name for name in PARTS if report.block(report.PAGE.read_text(), name) != report.block(PAGE, name)}
 
 
-def test_one_part_is_renewed_alone_and_its_missed_goal_is_named_at_the_top(bench):
+def test_one_part_is_renewed_alone(bench):
     assert bench("--only", "disk", "--write") == 0
     assert renewed() == {"disk"}
-    assert "| 15.01 B | [Disk for probe results](#disk-for-probe-results) |" in report.block(
-        report.PAGE.read_text(), "missed"
-    )
+    assert ": 15.01 bytes.\n" in report.block(report.PAGE.read_text(), "disk")
 
 
 def test_the_command_on_the_page_has_the_sizes_that_were_chosen(bench):
@@ -93,7 +91,7 @@ def test_the_command_on_the_page_has_the_sizes_that_were_chosen(bench):
     assert "`python -m bench --only intake --emails 7`" in report.PAGE.read_text()
 
 
-def test_a_part_that_fails_halfway_keeps_its_table_and_the_others_are_written(bench):
+def test_a_part_that_fails_halfway_keeps_its_figures_and_the_others_are_written(bench):
     assert "disk: failed" in bench("--only", "disk", "intake", "--write", failing="disk")
     assert renewed() == {"intake"}
 
@@ -106,7 +104,7 @@ def test_what_a_busy_machine_measured_is_written_only_on_request_and_marked(benc
     assert "not quiet" in report.block(report.PAGE.read_text(), "disk")
 
 
-def test_saved_output_gives_the_tables_but_for_a_part_that_was_cut_off(bench, capsys, tmp_path):
+def test_saved_output_gives_the_figures_but_for_a_part_that_was_cut_off(bench, capsys, tmp_path):
     assert bench("--only", "disk", "intake") == 0
     assert renewed() == set()
     lines = capsys.readouterr().out.splitlines()
@@ -117,14 +115,9 @@ def test_saved_output_gives_the_tables_but_for_a_part_that_was_cut_off(bench, ca
     assert renewed() == {"disk"}
 
 
-def test_the_figures_in_the_readme_are_those_of_the_sections_that_they_link_to():
+def test_the_figures_in_the_readme_are_those_of_the_benchmarks():
     readme = (report.PAGE.parents[2] / "README.md").read_text()
-    rows = re.findall(r"^\| .*benchmarks\.md#([\w-]+)\).* \| (.+) \| .+ \|$", readme, re.M)
-    sections = {
-        re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-"): text
-        for title, text in re.findall(r"^#+ (.+?)\n(.*?)(?=^#|\Z)", PAGE, re.S | re.M)
-    }
-    figure = re.compile(r"\d[\d,.]* ?[/%A-Za-z]+")
-    assert rows
-    for anchor, measured in rows:
-        assert set() < set(figure.findall(measured)) <= set(figure.findall(sections[anchor])), anchor
+    figures = re.findall(r"\*\*(\d.*?)\*\*", readme.partition("\n## Figures\n")[2])
+    measured = "".join(report.block(PAGE, name) for name in PARTS)
+    assert len(figures) >= 4
+    assert [one for one in figures if f" {one}" not in measured] == []
