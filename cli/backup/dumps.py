@@ -1,4 +1,4 @@
-"""Stores a folder as a dump beside the archive, and reads it back. See docs/reference/backups.md."""
+"""Stores a folder as a dump beside the archive, and reads it back. See docs/operations/back-up.md."""
 
 from __future__ import annotations
 

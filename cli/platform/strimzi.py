@@ -22,7 +22,7 @@ from shared.topics import TOPICS, Topic
 STRIMZI = REPOSITORY / "deploy" / "kafka" / "strimzi"
 _HEAD = """\
 # Written by `garant platform strimzi` from shared/topics.py, shared/kafka/permissions.py and the settings.
-# Do not edit it (docs/how-to/kafka.md).
+# Do not edit it (docs/operations/kafka.md).
 """
 _MIB = 1024 * 1024
 _LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")

@@ -43,7 +43,7 @@ kafka:
   prefix: ""
   # -- Replicas of each topic. 0 is 3 in production and 1 in a trial.
   replication: 0
-  # -- Partitions of the topics about targets. Cannot be changed later: docs/operations/partitions.md.
+  # -- Partitions of the topics about targets. Cannot be changed later: docs/operations/sizing.md#partitions.
   targetPartitions: 12
   # -- Partitions of the topics about accounts and of the journal. Cannot be changed later.
   accountPartitions: 6

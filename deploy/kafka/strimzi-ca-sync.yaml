@@ -1,5 +1,5 @@
 # Keeps Strimzi's authority in Garant's namespace up to date, with the External Secrets operator
-# (docs/how-to/kafka.md). Replace the namespaces `kafka` and `garant` if yours differ.
+# (docs/operations/kafka.md). Replace the namespaces `kafka` and `garant` if yours differ.
 ---
 apiVersion: v1
 kind: ServiceAccount

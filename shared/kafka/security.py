@@ -36,7 +36,7 @@ log = structlog.get_logger()
 
 UNREACHABLE = (OSError, TimeoutError, KafkaError)
 """What the client raises when a broker is away, or not up yet."""
-SECURITY_GUIDE = "docs/how-to/kafka.md says how"
+SECURITY_GUIDE = "docs/operations/kafka.md says how"
 TOKEN_PROVIDER = "sasl_oauth_token_provider"  # noqa: S105
 """The argument that both client libraries have for OAUTHBEARER."""
 _ANSWER_MS = 5_000

@@ -11,7 +11,7 @@ from kafka.errors import InvalidConfigurationError, InvalidRequestError, KafkaEr
 
 from garant.errors import OperatorError
 
-MANAGED_GUIDE = "docs/reference/kafka.md says what providers allow"
+MANAGED_GUIDE = "docs/operations/kafka.md says what providers allow"
 POLICY_ERRORS = (PolicyViolationError, InvalidConfigurationError, InvalidRequestError)
 """How brokers refuse a setting or its value."""
 COMPACTION_SETTINGS = ("min.cleanable.dirty.ratio", "segment.bytes", "segment.ms")

@@ -1,4 +1,4 @@
-"""What people type and save: values, tables and configuration files. docs/reference/input.md has the forms.
+"""What people type and save: values, tables and configuration files. docs/reference/imports.md has the forms.
 
 Import its modules directly: some load large libraries, for which a short command has no time.
 """

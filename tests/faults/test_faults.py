@@ -1,4 +1,4 @@
-"""The short form of the faults; `make faults` runs the long one (docs/guarantees.md)."""
+"""The short form of the faults; `make faults` runs the long one (docs/explanation/guarantees.md)."""
 
 from __future__ import annotations
 

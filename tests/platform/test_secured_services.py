@@ -204,7 +204,7 @@ def test_a_command_without_permission_ends_with_one_line(
 
     def error(service: str, *command: str) -> str:
         (line,) = run(secure.environment(service, idle), *command).errors
-        assert "how-to/kafka.md" in line
+        assert "operations/kafka.md" in line
         return line
 
     may_not = f"does not allow user {idle}garant"

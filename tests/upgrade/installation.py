@@ -88,7 +88,7 @@ def _write_home(program: str, work: Path, fixture: Path) -> Answers:
 
 
 def _write_backup(program: str, work: Path, fixture: Path) -> Answers:
-    """As docs/operations/backup-and-restore.md says: while everything runs, the databases first."""
+    """As docs/operations/back-up.md says: while everything runs, the databases first."""
     with (
         empty_databases(work) as urls,
         _after_story(work / "postgresql", program, database_settings(urls)) as (garant, answers),

@@ -1,5 +1,5 @@
 # Kafka with TLS, passwords and permissions, and three replicas of each record, spread over the zones. Change sizes and
-# zones in an overlay (docs/how-to/kafka.md). The versions are those that everything is tested with.
+# zones in an overlay (docs/operations/kafka.md). The versions are those that everything is tested with.
 ---
 apiVersion: kafka.strimzi.io/v1
 kind: Kafka

@@ -1,5 +1,5 @@
 # Three controllers and three brokers, of which one may fail. Change storage and memory in an overlay
-# (docs/how-to/kafka.md).
+# (docs/operations/kafka.md).
 ---
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool

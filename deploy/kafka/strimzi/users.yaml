@@ -1,5 +1,5 @@
 # Written by `garant platform strimzi` from shared/topics.py, shared/kafka/permissions.py and the settings.
-# Do not edit it (docs/how-to/kafka.md).
+# Do not edit it (docs/operations/kafka.md).
 ---
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser

@@ -27,7 +27,7 @@ spec:
 {{- if and $manager.kafka (eq (include "garant.kafkaProtocol" .) "SSL") }}
 {{- range $service := concat (list "sla" "billing" "support" "status" "probe" "auditor") (include "garant.frontEnds" $root | fromJsonArray) }}
 ---
-# The user on the log is the certificate's common name (docs/how-to/kafka.md).
+# The user on the log is the certificate's common name (docs/operations/kafka.md).
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
