@@ -81,9 +81,8 @@ def event_id(event: Event) -> str:
 
 
 def check_digests(dump: Dump, emitted: list[EmittedEvent], partition: int, report: Report) -> None:
-    """No event of an entry is missing before a later one, and the running digest
-    (docs/reference/replay-file.md)
-    is right. Reports the first error only: everything after it is wrong, too."""
+    """No event of an entry is missing before a later one, and the running digest is right
+    (docs/reference/replay-file.md). Reports the first error only: everything after it is wrong, too."""
     by_offset: dict[int, list[EmittedEvent]] = defaultdict(list)
     for one in emitted:
         by_offset[one.offset].append(one)
