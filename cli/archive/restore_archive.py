@@ -45,7 +45,7 @@ _SETTINGS_TIMEOUT_S = 30.0
 
 
 class NotEmpty(OperatorError):
-    """The topics to restore to have had records."""
+    """The target Kafka is not empty, so a restore would mix two histories."""
 
 
 class NotRestored(OperatorError):

@@ -280,7 +280,8 @@ UnsettledReason = Literal[
 
 
 class UnsettledCredit(Struct, frozen=True):
-    """A credit that no future invoice will settle, with its open amount (in hundredths) and the reason."""
+    """A credit that no invoice will settle unless somebody acts, with its open amount (in hundredths) and the
+    reason."""
 
     account: str
     subscription: str
@@ -295,7 +296,7 @@ class UnsettledCredit(Struct, frozen=True):
 def find_unsettled(
     balances: Iterable[CreditBalance], *, account: str | None, currency: str | None, ended: bool
 ) -> list[UnsettledCredit]:
-    """Returns the open credits of one subscription that no future invoice will settle.
+    """Returns the open or incomplete credits of a subscription that no invoice settles unless somebody acts.
 
     `account` is None for a subscription that was never started. `ended` is whether all of the subscription's
     billing periods are invoiced. A negative credit is returned only as far as the subscription's other open

@@ -96,7 +96,8 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
 
     months: list[MonthClosed | Credit] = []
     periods: dict[CreditKey, CreditAmount] = {}
-    uses = view.cache.get(TermsUse) or view.uses  # every month asks, so a call is saved
+    # Read the cache directly: this runs for every month of every subscription.
+    uses = view.cache.get(TermsUse) or view.uses
     for month, figures, shortfall in review.months:
         closed = subscription.months[month]
         if uses.termination and right_to_terminate(view, month, figures):

@@ -30,8 +30,8 @@ class TargetGroup(_Observation, eq=False, gc=False):
     """Targets that are reported in one list. They share `through`, so one assignment updates all of them."""
 
     targets: Sequence[str]
-    """The targets that one event reported as observed. The list is emptied when one of this group's members
-    joins another group, so that no later event matches this group."""
+    """The targets that one event reported as observed. A later event with the same list advances the whole
+    group. The list is emptied when one of its targets moves to another group, which ends that shortcut."""
     apart: set[str]
     """The names in `targets` that do not share the group's `through` at present. Each of these targets has
     its own time up to which it was observed."""

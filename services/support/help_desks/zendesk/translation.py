@@ -164,8 +164,11 @@ def _list_states(ticket: ZendeskTicket, audits: list[Audit]) -> Iterator[tuple[i
 
 
 def _read_work(ticket: ZendeskTicket, audits: list[Audit], field: int | None) -> tuple[list[DeskWork], bool]:
-    """An entry for each rise of the total, and whether all totals were numbers. A fall shrinks the latest
-    entries. Only totals are rounded, so that many short updates add up."""
+    """Returns the ticket's work entries, and whether all reported times were numbers.
+
+    Zendesk reports only a ticket's total time. Each increase is logged as work, and a decrease is taken off
+    the most recent work. Only totals are rounded, so that many short updates add up.
+    """
     totals: dict[int, DeskWork] = {}
     inherited, is_readable = 0, True
     for audit in audits:
