@@ -139,10 +139,10 @@ def rows(line: dict[str, Any]) -> list[Row]:
     list_ms = max(ms for page, ms in worst.items() if page.startswith("Customers"))
     other_ms = max(ms for page, ms in worst.items() if not page.startswith(("portal", "Customers")))
     measured = (
-        f"the list of customers {list_ms} ms, the console's other pages up to {other_ms} ms, "
-        f"the portal up to {portal_ms} ms, and the report as CSV {line['csv_s']} s"
+        f"the list of customers takes up to {list_ms} ms, the console's other pages up to {other_ms} ms, "
+        f"the portal's pages up to {portal_ms} ms, and the report as CSV {line['csv_s']} s"
     )
-    return [Row(f"{line['customers']:,} customers with {line['servers']}", measured)]
+    return [Row(f"{line['customers']:,} customers on {line['servers']}", measured)]
 
 
 if __name__ == "__main__":
