@@ -37,7 +37,7 @@ def _arguments() -> argparse.ArgumentParser:
     add("--emails", type=int, default=1_000, help="emails of the intake part")
     add("--targets", type=int, default=100_000, help="of the restart and memory parts")
     add("--subscriptions", type=int, default=20_000, help="of the same parts")
-    add("--customers", type=int, default=10_000, help="of the parts about one server and about billing")
+    add("--customers", type=int, default=10_000, help="of the parts on billing, pages and replays")
     add("--invoices", type=int, default=10_000, help="of the invoice-day part")
     add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
     add("--updates", type=int, default=300, help="of the running status page that are timed")

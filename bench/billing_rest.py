@@ -4,8 +4,7 @@
 in the same minute. It is asked for /live, /ready and /metrics as often as the chart does, and a stand-in for
 support says that no email has bounced. What counts is the processor time of billing and of all processes of
 the database server, from after the first round on. The gauges must agree with a plain reading of the whole
-ledger. Then come 40 s in which a subscription is cancelled, and after a further change the requests of
-the console's pages.
+ledger. Then a subscription is changed, and the requests of the console's pages are timed.
 """
 
 from __future__ import annotations
@@ -64,8 +63,6 @@ PART = "billing-rest"
 KINDS = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
 _ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}
 _ROUND_S = 30
-_CHANGE_S = 40
-"""Long enough for the round that notices a change."""
 _START_S = 300
 _TOKEN = uuid.uuid4().hex
 _ACCOUNT, _SUBSCRIPTION = "A-K0000-005", "S-K0000-005"
@@ -105,11 +102,8 @@ def measure(
             one.wait_for_first_round()
         _watch(every, 5 if invoiced_by == "garant" else _ROUND_S + 5)  # transfers have a round of their own
         at_rest = _watch(every, seconds)
-        memory = [one.process.memory_info().rss / 2**20 for one in every]
         for one in every:
             one.check()
-            one.cancel(_TODAY + timedelta(days=90))
-        after_change = _watch(every, _CHANGE_S)
         return [
             {
                 "part": PART,
@@ -120,8 +114,6 @@ def measure(
                 "invoices": one.invoices,
                 "percent": round(sum(at_rest[place]), 2),
                 "of_it_server": round(at_rest[place][1], 2),
-                "percent_after_change": round(sum(after_change[place]), 2),
-                "mib": round(memory[place]),
                 "pages_ms": one.time_pages(),
                 "peak_mib": one.peak_mib(),
             }

@@ -116,7 +116,7 @@ def measure(settings: KafkaSettings, subscriptions: int) -> Iterator[dict[str, A
     """Yields a line for the vendor's year, and one for `subscriptions` on one server."""
     years = {
         "1,000 targets": Vendor().history(1),
-        f"{subscriptions:,} subscriptions on one server": one_server(subscriptions),
+        f"{subscriptions:,} subscriptions that share one target": one_server(subscriptions),
     }
     with ProcessPoolExecutor(1, get_context("spawn")) as writer:
         for number, (what, history) in enumerate(years.items()):

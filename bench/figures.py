@@ -44,7 +44,7 @@ _OUTAGE_MINUTES, _DOWN_ONE_IN = 200, 10
 
 
 def measure(customers: int = 10_000) -> list[dict[str, Any]]:
-    """A line for all customers on one server, and one for a server each."""
+    """Returns a line for customers who share one target, and a line for customers with a target each."""
     logs.configure(level=40)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="garant-bench-")))
@@ -58,7 +58,7 @@ def measure(customers: int = 10_000) -> list[dict[str, Any]]:
         billing = stack.enter_context(billing_database("sqlite", folder))
         lines: list[dict[str, Any]] = []
         fill_billing(billing, folder, customers)
-        for servers in ("one server", "a server each"):
+        for servers in ("one shared target", "a target each"):
             line: dict[str, Any] = {"part": PART, "customers": customers, "servers": servers}
             if lines:
                 give_each_a_server(billing)
@@ -101,10 +101,8 @@ def _measure_services(services: Services, home: Path, support: Engine) -> dict[s
         },
     }
 
-    begun = time.process_time()
     services.report.refresh(clock(), 3_600)
     services.budgets.update(clock())
-    prepare_s = round(time.process_time() - begun, 1)
     at_rest = {name: _time_page(*page, clock) for name, page in pages.items()}
     begun = time.process_time()
     assert staff.get("/reports/csv?by=customer").text.count("\n") > 0.9 * len(services.started)
@@ -113,7 +111,7 @@ def _measure_services(services: Services, home: Path, support: Engine) -> dict[s
     services.budgets.update(clock())
     console.sign_in(staff)  # hours have passed
     in_outage = {name: _time_page(*page, clock) for name, page in pages.items()}
-    return {"at_rest_ms": at_rest, "in_outage_ms": in_outage, "csv_s": csv_s, "prepare_s": prepare_s}
+    return {"at_rest_ms": at_rest, "in_outage_ms": in_outage, "csv_s": csv_s}
 
 
 def _time_page(browser: TestClient, path: str, clock: SetClock) -> int:
@@ -142,7 +140,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
         f"the list of customers takes up to {list_ms} ms, the console's other pages up to {other_ms} ms, "
         f"the portal's pages up to {portal_ms} ms, and the report as CSV {line['csv_s']} s"
     )
-    return [Row(f"{line['customers']:,} customers on {line['servers']}", measured)]
+    return [Row(f"{line['customers']:,} customers with {line['servers']}", measured)]
 
 
 if __name__ == "__main__":

@@ -8,8 +8,7 @@ Staff look at the drafts as the day begins. After it, 40 PDFs are downloaded at 
 Memory is the resident set (RSS) of billing and of any process below it, added up. The peak adds up the
 kernel's high-water marks (VmHWM), so none falls between two samples. That is more than a container's limit
 would kill for: it has all pages of programs and libraries, which the kernel can drop. It lacks the kernel's
-own memory, such as socket buffers. Growth is the median during the last tenth of the emails, less that
-during the second tenth.
+own memory, such as socket buffers.
 """
 
 from __future__ import annotations
@@ -27,7 +26,6 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import date
 from email import message_from_bytes
 from pathlib import Path
-from statistics import median
 from typing import Any, NamedTuple
 
 import facturx
@@ -198,11 +196,7 @@ def _run_day(settings: KafkaSettings, url: str, home: Path, invoices: int) -> di
         }
         _download_and_check(api, sink, invoices)
         line["peak_with_downloads_mib"] = _read_mib(billing, "VmHWM")
-    tenths: list[list[float]] = [[] for _ in range(10)]
-    for one in samples:
-        tenths[min(one.emails * 10 // invoices, 9)].append(one.resident_mib)
-    by_tenth = [round(median(one), 1) for one in tenths if one]
-    return {**line, "mib_by_tenth": by_tenth, "growth_mib": round(by_tenth[-1] - by_tenth[1], 1)}
+    return line
 
 
 @contextlib.contextmanager

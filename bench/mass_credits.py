@@ -323,7 +323,8 @@ def rows(line: dict[str, Any]) -> list[Row]:
         return []
     what = "A month closes" if line["what"] == "month" else "An outage ends"
     database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
-    measured = f"{line['seconds']} s; deadline events were up to {line['deadline_latest_s']:.1f} s late"
+    late_s = line["deadline_latest_s"]
+    measured = f"{line['seconds']} s; missed ticket deadlines were reported up to {late_s:.1f} s late"
     if line["live_failed"]:
         measured += f"; `/live` failed {line['live_failed']} of {line['live_asked']} times"
     return [Row(f"{what} for {line['subscriptions']:,} subscriptions, on {database}", measured)]

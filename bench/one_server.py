@@ -1,4 +1,4 @@
-"""Memory and processor time of a small vendor's whole installation at rest, Kafka included. Linux only."""
+"""Memory and processor time of a whole installation at rest, Kafka included. Linux only."""
 
 from __future__ import annotations
 
@@ -16,12 +16,14 @@ from unittest.mock import patch
 
 import httpx2 as httpx
 import psutil
+from click.testing import CliRunner
 
 from bench.row import Row
 from bench.throughput import Line
 from cli.local.child_process import stop_process
 from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import read_run
+from cli.main import app
 from services.support.email.reading.parse_email import parse_email
 from tests.console.console import OWN
 from tests.console.crawler import signed_in_client
@@ -31,19 +33,19 @@ from tests.mail.relay import Relay
 from tests.mail.servers import mail_server
 from tests.waiting import eventually
 
-TARGETS, CUSTOMERS = 20, 20
 _SETTLE_S, _REST_S, _SAMPLES = 150, 120, 12
 
 
-def measure() -> Line:
-    """Runs the portal and the public status page as on a server, outside `garant up`."""
-    with installation() as roots:
+def measure(size: int) -> Line:
+    """Measures an installation with `size` targets and as many customers. The portal and the public status
+    page run as on a server, outside `garant up`."""
+    with installation(size) as roots:
         time.sleep(_SETTLE_S)
-        return {"part": "one-server", **watch(roots, _REST_S)}
+        return {"part": "one-server", "size": size, **watch(roots, _REST_S)}
 
 
 @contextmanager
-def installation() -> Iterator[list[psutil.Process]]:
+def installation(size: int) -> Iterator[list[psutil.Process]]:
     """An installation that has been set up and used. Yields the processes from which all others descend."""
     ours = {name: value for name, value in os.environ.items() if not name.startswith("GARANT_KAFKA_")}
     with ExitStack() as stack:
@@ -73,10 +75,11 @@ def installation() -> Iterator[list[psutil.Process]]:
             process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)
             stack.callback(stop_process, process, 30)
             roots.append(psutil.Process(process.pid))
-        _move_in(garant, folder, server)
+        _move_in(garant, env, folder, server, size)
+        eventually(lambda: len(relay.accepted) >= size, 60 + size)  # the first invoices
         _open_screens(env, relay)
         yield roots
-        assert len(re.findall(r"\bup\b", garant("target", "list"))) >= TARGETS, "targets were not probed"
+        assert len(re.findall(r"\bup\b", garant("target", "list"))) >= size, "targets were not probed"
         assert read_run(folder / "home") == run, "a program was restarted"
 
 
@@ -84,7 +87,7 @@ def _address(env: Mapping[str, str], name: str) -> str:
     return f"http://{HOST}:{env[f'GARANT_{name}_PORT']}"
 
 
-def _move_in(garant: Garant, folder: Path, server: str) -> None:
+def _move_in(garant: Garant, env: Mapping[str, str], folder: Path, server: str, size: int) -> None:
     terms, sheet = folder / "terms.yaml", folder / "customers.csv"
     first_day = datetime.now(UTC).date().replace(day=1)
     template = [GARANT, "terms", "template", "--yaml", "--effective-on", str(first_day)]
@@ -92,12 +95,13 @@ def _move_in(garant: Garant, folder: Path, server: str) -> None:
     garant("terms", "publish", str(terms), "--built-in-applied", "no")
     seller = "--name Vendor --postal-code 3000 --town Bern --country CH --iban CH9300762011623852957"
     garant("seller", "set", *seller.split(), "--vat-number", "")
-    for number in range(TARGETS):
-        garant("target", "add", f"Shop{number}", f"{server}/health")
+    for number in range(size):  # in this process, because a thousand commands would take minutes to start
+        added = CliRunner().invoke(app, ["target", "add", f"Shop{number}", f"{server}/health"], env=env)
+        assert added.exit_code == 0, added.output
     lines = [
         f"S-{n},c{n},Customer {n},Seeweg 3,8000,Zurich,CH,eva@c{n}.example,eva@c{n}.example,100,CHF,monthly,"
-        f"{first_day},{first_day},Shop{n % TARGETS}"
-        for n in range(CUSTOMERS)
+        f"{first_day},{first_day},Shop{n}"
+        for n in range(size)
     ]
     header = (
         "Subscription,Account,Company,Street,Postcode,City,Country,Email,Contacts,Price,Currency,"
@@ -178,4 +182,4 @@ def rows(line: Line) -> list[Row]:
     if line["part"] != "one-server":
         return []
     used = f"{line['memory_mb']} MB of memory and {line['percent']} % of a core"
-    return [Row(f"A whole installation with {TARGETS} targets, at rest", used)]
+    return [Row(f"A whole installation with {line['size']:,} targets and customers, at rest", used)]

@@ -74,7 +74,7 @@ def _replay(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield line
     for count in (chosen.customers // 10, chosen.customers, chosen.customers * 10):
         lines = year.replay_lines(year.one_server(count))
-        yield replay_cost.measure(f"{count:,} subscriptions on one server", lines)
+        yield replay_cost.measure(f"{count:,} subscriptions that share one target", lines)
 
 
 def _agent(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -147,7 +147,7 @@ def _sent_invoices(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Lin
 
 
 def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    yield one_server.measure()
+    yield from map(one_server.measure, (20, 1_000))
 
 
 PARTS = {

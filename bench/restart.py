@@ -111,16 +111,7 @@ def measure(
         "cpu_s": sorted(each["cpu_s"] for each in found)[turns // 2],
         "ready_with_nothing_s": nothing["ready_s"],
         "mb_above_nothing": round(max(each["rss_mb"] for each in found) - nothing["rss_mb"]),
-        "loop_of_10_million_s": loop_s(),
     }
-
-
-def loop_s() -> float:
-    """Seconds of a plain loop that adds ten million numbers: how fast the machine is, and how shared."""
-    began, total = time.perf_counter(), 0
-    for number in range(10_000_000):
-        total += number
-    return round(time.perf_counter() - began, 2)
 
 
 def _started(settings: KafkaSettings) -> dict[str, Any]:

@@ -182,7 +182,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
     median, slowest = max((times[0], page) for page, times in line["ms"].items())
     what = f"The slowest ticket page with {line['tickets']:,} tickets on {database}"
-    return [Row(what, f"{median} ms ({slowest})")]
+    return [Row(what, f"{median} ms (page: {slowest})")]
 
 
 if __name__ == "__main__":
