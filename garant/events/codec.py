@@ -177,8 +177,8 @@ def decode_entry(data: bytes) -> JournalEntry:
 def decode_entry_with_event(data: bytes) -> DecodedEntry | None:
     """Decodes a journal entry and its event in one pass.
 
-    Returns None if the entry or the event is invalid. Call `decode_entry` and `decode_event` to get the
-    reason.
+    Returns None if the entry or the event is invalid, or needs a closer check. Then call `decode_entry` and
+    `decode_event`, which return the entry and the event or give the reason for refusing them.
     """
     if _BACKSLASH in data and _ESCAPED_NUL in data:
         return None

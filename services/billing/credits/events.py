@@ -32,7 +32,8 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
     While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because it
     can free room under a cap for another credit, and the approved credits would then exceed the cap. If a new
     revision makes an approved credit require a claim, the approved amount falls to the amount that was
-    deducted already.
+    deducted already. Nothing is published for a credit that is incomplete or declined, or that has always
+    been waiting for a claim.
 
     After a database restore, billing books some revisions a second time. Nothing is published for a revision
     that was approved before the restore.

@@ -106,23 +106,25 @@ class Timeline(Struct, array_like=True, gc=False):
 
     @property
     def observed_until(self) -> int:
-        """The latest instant at which the state is known from reports; -NEVER without any."""
+        """The latest instant at which the state is known from reports, or `-NEVER` if there is no report."""
         return max(self.through, self.changed_at[-1]) if self.changed_at else -NEVER
 
     @property
     def known_since(self) -> int:
-        """The first instant at which the state is known, from reports or corrections; NEVER without any."""
+        """The first instant at which the state is known, from reports or corrections. Returns `NEVER` if the
+        state was never known."""
         corrected = NEVER if self.corrected_since is None else self.corrected_since
         return min(self.changed_at[0], corrected) if self.changed_at else corrected
 
     @property
     def corrected_until(self) -> int:
-        """The end of the last correction; -NEVER without any."""
+        """The end of the last correction, or `-NEVER` if there is no correction."""
         return self.corrections[-1].ends_at if self.corrections else -NEVER
 
     @property
     def known_until(self) -> int:
-        """The last instant at which the state is known, from reports or corrections; -NEVER without any."""
+        """The last instant at which the state is known, from reports or corrections. Returns `-NEVER` if the
+        state was never known."""
         return max(self.observed_until, self.corrected_until)
 
 
@@ -227,7 +229,8 @@ def announce_maintenance(timeline: Timeline, event: MaintenanceAnnounced) -> int
 def cancel_maintenance(timeline: Timeline, event: MaintenanceCancelled) -> int:
     """Ends a maintenance at `event.at`, or undoes it if it has not begun.
 
-    Returns the first instant that may change. Raises KeyError for a maintenance that was never announced.
+    Returns the first instant (ms) at which the timeline may have changed. Raises KeyError for a maintenance
+    that was never announced.
     """
     maintenance = timeline.maintenance[event.maintenance]
     cancelled_at = maintenance.cancelled_at

@@ -154,9 +154,9 @@ def _add_at_once(
     """The fast path of `state_after`: returns a copy of `before` with the votes from all `reports` added.
     This path handles nearly all records.
 
-    Returns None if the votes must be applied one by one instead. That is the case if a timeout is due, if a
-    voter has timed out or has already reported this slot or a later slot, or if a slot can be decided before
-    the last vote is added.
+    Returns None if the votes must be applied one by one instead: for example if a timeout is due, if a voter
+    has timed out or has already reported this slot or a later slot, or if a slot can be decided before the
+    last vote is added.
     """
     policy, times, undecided, given_up = before.policy, before.times, before.undecided, before.given_up
     if now > times[_TIMER] or slot <= before.status.last_decided_slot:
