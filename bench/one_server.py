@@ -62,6 +62,8 @@ def installation(size: int) -> Iterator[list[psutil.Process]]:
         env["GARANT_PORTAL_PUBLIC_URL"] = _address(env, "PORTAL")
         env["GARANT_PUBLIC_APART"] = "true"
         env |= {f"GARANT_STATUS_{name}_PORT": str(free_port()) for name in ("ORIGIN", "HEALTH")}
+        # All targets are probed at the same instant, and would count as down if the server refused them.
+        stack.enter_context(patch("http.server.ThreadingHTTPServer.request_queue_size", size))
         server = stack.enter_context(vendors_server())
         garant = stack.enter_context(running(env))
         run = read_run(folder / "home")
@@ -95,7 +97,7 @@ def _move_in(garant: Garant, env: Mapping[str, str], folder: Path, server: str, 
     garant("terms", "publish", str(terms), "--built-in-applied", "no")
     seller = "--name Vendor --postal-code 3000 --town Bern --country CH --iban CH9300762011623852957"
     garant("seller", "set", *seller.split(), "--vat-number", "")
-    for number in range(size):  # in this process, because a thousand commands would take minutes to start
+    for number in range(size):  # in this process, because hundreds of commands would take minutes to start
         added = CliRunner().invoke(app, ["target", "add", f"Shop{number}", f"{server}/health"], env=env)
         assert added.exit_code == 0, added.output
     lines = [

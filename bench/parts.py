@@ -147,7 +147,7 @@ def _sent_invoices(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Lin
 
 
 def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    yield from map(one_server.measure, (20, 1_000))
+    yield from map(one_server.measure, (20, 500))
 
 
 PARTS = {
