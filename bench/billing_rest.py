@@ -34,7 +34,7 @@ from sqlalchemy import Engine, func, select, text, update
 from structlog.testing import capture_logs
 
 from bench.billing_history import ORIGINALS, copy_originals, write_originals
-from bench.row import Row
+from bench.row import DATABASES, Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from garant.time import DAY
@@ -60,7 +60,6 @@ from tests.broker import running_broker
 from tests.postgres_server import PostgresServer
 
 PART = "billing-rest"
-KINDS = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
 _ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}
 _ROUND_S = 30
 _START_S = 300
@@ -86,7 +85,7 @@ def measure(
     settings: KafkaSettings,
     subscriptions: int = 10_000,
     seconds: int = 60,
-    kinds: Sequence[str] = tuple(KINDS),
+    kinds: Sequence[str] = tuple(DATABASES),
     invoiced_by: InvoicedBy = "garant",
 ) -> list[dict[str, Any]]:
     """A line for each kind of database. `seconds` should be whole rounds of 30 s."""
@@ -130,7 +129,9 @@ def rows(line: dict[str, Any]) -> list[Row]:
         f"{line['peak_mib']} MiB of memory and {line['percent']} % of a core; "
         f"the slowest console page ({page}) needs {slowest} ms of processor time"
     )
-    return [Row(f"Billing on {KINDS[line['database']]}, with {line['entries']:,} ledger entries", measured)]
+    return [
+        Row(f"Billing on {DATABASES[line['database']]}, with {line['entries']:,} ledger entries", measured)
+    ]
 
 
 def _watch(every: Sequence[_Billing], seconds: int) -> list[tuple[float, float]]:
@@ -322,7 +323,7 @@ def main() -> None:
     arguments = argparse.ArgumentParser(prog="python -m bench.billing_rest", description=__doc__)
     arguments.add_argument("--subscriptions", type=int, default=10_000)
     arguments.add_argument("--seconds", type=int, default=60)
-    arguments.add_argument("--kinds", nargs="+", choices=KINDS, default=list(KINDS))
+    arguments.add_argument("--kinds", nargs="+", choices=DATABASES, default=list(DATABASES))
     arguments.add_argument(
         "--invoiced-by", choices=("garant", "api", "csv", "webhook", "stripe"), default="garant"
     )

@@ -80,13 +80,13 @@ class Installation:
                 if not self._writings or self._writings[-1].done():
                     self._writings.append(self._writer.submit(_write_checkpoints, self.settings))
             now = self._projection.history.recorded_at
-            await self._append(broker, [Recorded(now, None, one, None) for one in self._lengthen_outage(now)])
+            await self._append(broker, [Recorded(now, None, one) for one in self._lengthen_outage(now)])
         finally:
             await broker.stop()
 
     async def _append(self, broker: KafkaBroker, history: list[Recorded]) -> None:
         entries, credits = [], []
-        for at, source, event, _ in history:
+        for at, source, event in history:
             data = encode_entry(at, encode(event), source)
             is_change = isinstance(event, events.TargetStateChanged)
             entries.append(OutgoingRecord(data, {ORIGIN: "probe.results/0/0/0"} if is_change else {}))

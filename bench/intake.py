@@ -16,7 +16,7 @@ from typing import Any
 
 from sqlalchemy import func, select
 
-from bench.row import Row
+from bench.row import DATABASES, Row
 from services.support.email.imap.mailbox import FetchedEmail, MailboxState, receive_emails
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.store import read_position
@@ -94,7 +94,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     if line["part"] != "intake":
         return []
     server = "GreenMail" if line["mailbox"] == "GreenMailServer" else "Dovecot"
-    database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
+    database = DATABASES[line["database"]]
     return [Row(f"Emails read from {server} into {database}", f"{line['per_second']:,} a second")]
 
 

@@ -40,7 +40,7 @@ from msgspec.structs import replace
 from rich.console import Console
 from sqlalchemy import ColumnElement, Engine, Table, func, select
 
-from bench.row import Row
+from bench.row import DATABASES, Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
@@ -322,7 +322,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     if line["part"] != "mass credits":
         return []
     what = "A month closes" if line["what"] == "month" else "An outage ends"
-    database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
+    database = DATABASES[line["database"]]
     late_s = line["deadline_latest_s"]
     measured = f"{line['seconds']} s; missed ticket deadlines were reported up to {late_s:.1f} s late"
     if line["live_failed"]:

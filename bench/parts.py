@@ -33,12 +33,10 @@ from bench import (
     tickets,
     year,
 )
-from bench.row import Row
+from bench.row import DATABASES, Row
 from bench.throughput import Line, alone
 from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-
-_DATABASES = ("sqlite", "postgresql")
 
 
 class Part(NamedTuple):
@@ -102,12 +100,12 @@ def _support(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _intake(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    for kind in _DATABASES:
+    for kind in DATABASES:
         yield alone(intake.measure, chosen.emails, kind)
 
 
 def _tickets(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    for kind in _DATABASES:
+    for kind in DATABASES:
         yield alone(tickets.measure, 50_000, kind)
 
 
@@ -117,7 +115,7 @@ def _status(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _mass_credits(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    for kind in _DATABASES:
+    for kind in DATABASES:
         own = settings.model_copy(update={"prefix": f"{settings.prefix}{kind}-"})
         yield from mass_credits.measure(own, kind, chosen.customers)
 

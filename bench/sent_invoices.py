@@ -24,7 +24,7 @@ from msgspec import structs
 from PIL import Image, ImageDraw, ImageFont
 from sqlalchemy import Engine
 
-from bench.row import Row
+from bench.row import DATABASES, Row
 from garant.choices import Language
 from garant.client.billing.customers import Customer
 from garant.client.billing.seller import Seller
@@ -48,7 +48,6 @@ from shared.database import read_transaction, write_transaction
 from shared.requests.support.invoice_email import InvoiceEmail
 from tests.support.helper import support_database
 
-_DATABASES = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
 _AT_ONCE = 10
 _NOT_COUNTED = 2 * _AT_ONCE
 _ZONE, _TODAY = "Europe/Zurich", date(2026, 12, 1)
@@ -76,7 +75,7 @@ def measure(invoices: int = 400) -> dict[str, Any]:
     brand = make_brand()
     emails = list(write_invoice_emails(_NOT_COUNTED + invoices, brand))
     line = {"part": "sent-invoices", "invoices": invoices, "pdf": mean(len(one.pdf) for one in emails)}
-    for kind in _DATABASES:
+    for kind in DATABASES:
         with tempfile.TemporaryDirectory() as folder, support_database(kind, Path(folder)) as engine:
             with write_transaction(engine) as connection:
                 update_profile(connection, {"colour": brand.colour, "png": brand.png})
@@ -89,7 +88,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "sent-invoices":
         return []
-    sizes = ", ".join(f"{line[kind]:,.0f} bytes on {name}" for kind, name in _DATABASES.items())
+    sizes = ", ".join(f"{line[kind]:,.0f} bytes on {name}" for kind, name in DATABASES.items())
     return [Row(f"A sent invoice of {line['pdf'] / 1_000:.0f} kB in support's database", sizes)]
 
 

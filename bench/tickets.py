@@ -22,7 +22,7 @@ from unittest.mock import patch
 import yaml
 from sqlalchemy import Engine, Table, insert, text
 
-from bench.row import Row
+from bench.row import DATABASES, Row
 from cli.local import demo
 from garant.events import TicketOpened
 from garant.events.codec import encode
@@ -179,7 +179,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     """Returns the rows of the benchmarks' page for a line of this module."""
     if line["part"] != "tickets":
         return []
-    database = "SQLite" if line["database"] == "sqlite" else "PostgreSQL"
+    database = DATABASES[line["database"]]
     median, slowest = max((times[0], page) for page, times in line["ms"].items())
     what = f"The slowest ticket page with {line['tickets']:,} tickets on {database}"
     return [Row(what, f"{median} ms (page: {slowest})")]

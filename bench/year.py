@@ -53,8 +53,6 @@ class Recorded(NamedTuple):
     at: int
     source: Source | None
     event: Event
-    account: str | None
-    """Whose it is. An event of no account is in every journal partition."""
 
 
 class Subscription(NamedTuple):
@@ -95,7 +93,7 @@ class Vendor:
             end = calendar.next_day_start(day, _ZONE)
             while self._pending and self._pending[0][0] < end:
                 at, _, account, event = heapq.heappop(self._pending)
-                yield Recorded(at, self._source(event, account), event, account)
+                yield Recorded(at, self._source(event, account), event)
 
     def _plan(self, at: int, event: Event, account: str | None = None) -> None:
         self._scheduled += 1
@@ -245,7 +243,7 @@ def _partition(key: str, partitions: int) -> int:
 
 def replay_lines(history: Iterable[Recorded]) -> Iterator[bytes]:
     """The lines of a replay file."""
-    for at, source, event, _ in history:
+    for at, source, event in history:
         recorded_at, data = format_instant(Instant(at)).encode(), encode(event)
         yield b'{"recorded_at":"%b","event":%b,"source":%b}\n' % (recorded_at, data, encode(source))
 
@@ -255,7 +253,7 @@ def one_server(subscriptions: int) -> Iterator[Recorded]:
     start = calendar.day_start(date(FIRST_YEAR, 1, 1), _ZONE)
 
     def changed(at: int, state: events.State) -> Recorded:
-        return Recorded(at, None, events.TargetStateChanged("app", Instant(at), state, Instant(at), ()), None)
+        return Recorded(at, None, events.TargetStateChanged("app", Instant(at), state, Instant(at), ()))
 
     yield changed(start, "up")
     for number in range(subscriptions):
@@ -263,10 +261,10 @@ def one_server(subscriptions: int) -> Iterator[Recorded]:
         started = events.SubscriptionStarted(
             f"a{number}", f"s{number}", "cloud", ("app",), price, "CHF", "year", day, "fr"
         )
-        yield Recorded(start, None, started, started.account)
+        yield Recorded(start, None, started)
     for hour in range(1, 365 * 24):
         at = start + hour * HOUR
-        yield Recorded(at, None, events.TargetsObserved(("app",), Instant(at)), None)
+        yield Recorded(at, None, events.TargetsObserved(("app",), Instant(at)))
         if hour % 168 == 0:
             yield changed(at + 50 * MINUTE, "down")
         elif hour % 168 == 1 and hour > 1:
