@@ -12,7 +12,7 @@ from tests.cluster.kube import Failed, run
 
 ROOT = Path(__file__).resolve().parents[2]
 OTHER_RULES = RULES_VERSION + 1
-RELEASE, RELEASE_COMMIT = "0.3.0", "e6165b5893d525faba3a806a9b18c50873aa2d70"
+RELEASE, RELEASE_COMMIT = "0.4.0", "b3b0769d89aabd1e47c890b2607281e87d4df66b"
 """What an upgrade starts from."""
 
 

@@ -126,6 +126,7 @@ def _tell_the_public(garant: Garant) -> None:
 def _set_up_company(garant: Garant, folder: Path) -> None:
     garant("settings", "set", "--product", "Seeblick", "--colour", "#0b5fa5")
     garant("staff", "invite", "rita@vendor.example", "--role", "billing", "--name", "Rita")
+    garant("location", "add", "own-monitor", "--monitor", "json", "--not-trusted", "--silent-after", "0")
     garant("evidence", "huber-metallbau", "--output", str(folder / "evidence.jsonl"))  # makes the signing key
 
 
