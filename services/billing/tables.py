@@ -652,6 +652,36 @@ statement_queue = Table(
 )
 """The statements that support does not have yet. `due_at` is when the month should be closed."""
 
+sent_statements = Table(
+    "sent_statements",
+    metadata,
+    Column("account", String(200), primary_key=True),
+    Column("month", Date, primary_key=True),
+    Column("sent_at", BigInteger, nullable=False),
+    Column("summary", Text),
+    Column("basis", String(64)),
+    Column("recheck_at", BigInteger),
+    Column("changes", Text),
+    Column("outdated_at", BigInteger, index=True),
+    Column("requested_at", BigInteger),
+    Column("problem", String(20)),
+)
+"""The statements that were emailed. `summary` is what the last email said and `changes` what differs now,
+both as JSON. A statement is compared again when billing's own data no longer has the hash `basis`, or at
+`recheck_at`. `outdated_at` is NULL unless there are changes that staff have not dismissed. `requested_at` is
+when staff asked to send the correction, and `problem` is why it could not be sent."""
+
+statement_checks = Table(
+    "statement_checks",
+    metadata,
+    Column("account", String(200), primary_key=True),
+    Column("asks_support", Boolean),
+    Column("due_at", BigInteger, nullable=False, index=True),
+    Column("next_attempt_at", BigInteger, nullable=False, index=True),
+)
+"""The queue of accounts whose sent statements are to be compared or corrected. With `asks_support`, support's
+outbox may have statements that `sent_statements` lacks."""
+
 credit_queue = Table(
     "credit_queue",
     metadata,
