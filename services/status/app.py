@@ -68,6 +68,7 @@ from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms.api import terms_routes
 from services.status.unconfirmed.api import unconfirmed_routes
+from services.status.unconfirmed.downtime import ReportedSpan
 from services.status.unconfirmed.watch import MonitorWatch
 from shared.database import (
     Clock,
@@ -178,6 +179,12 @@ async def _run(
     def name_target(target: str) -> str:
         return name_of_target(projection.state, target)
 
+    async def read_spans(signed: bool = False) -> list[ReportedSpan]:
+        if signed:  # a statement is kept, so it waits for what a page can do without
+            consumer.check_caught_up()
+            await monitors.read_spans()
+        return monitors.spans_until_now()
+
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(
@@ -190,7 +197,7 @@ async def _run(
         ),
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
-        account_routes(replica, clock, signer, name_target),
+        account_routes(replica, clock, signer, name_target, read_spans),
         unconfirmed_routes(consumer, replica, monitors, clock),
         late_fact_routes(replica),
         consequence_routes(replica, clock),
@@ -213,7 +220,9 @@ async def _run(
         lacks_page,
     )
     add_portal_routes(
-        api, account_routes(replica, clock, None, name_target), account_budget_routes(replica, clock)
+        api,
+        account_routes(replica, clock, None, name_target, read_spans),
+        account_budget_routes(replica, clock),
     )
     add_portal_routes(api, portal_evidence_routes(builder, signer, config.url))
     dispatcher = Dispatcher(engine, clock)

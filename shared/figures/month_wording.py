@@ -17,7 +17,7 @@ def name_period(period: str, locale: Locale) -> str:
 
 
 def word_termination(right: TerminationRight, language: Language) -> str:
-    """Why the customer may terminate."""
+    """Why the customer may terminate, and the reserve if that is under review."""
     locale = late_locale(language)
     periods = locale.listing([name_period(each, locale) for each in right.periods])
     key = "below_target" if right.below_percent is None else "below_percent"
@@ -25,7 +25,7 @@ def word_termination(right: TerminationRight, language: Language) -> str:
     rule = locale.text(
         "termination_rule" if right.missed > 1 else "termination_once", n=right.missed, of=right.of
     )
-    return f"{reason} {rule}"
+    return f"{reason} {rule} {locale.text('right_review')}" if right.is_under_review else f"{reason} {rule}"
 
 
 def word_ticket_changes(

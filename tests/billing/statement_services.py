@@ -83,9 +83,11 @@ class Services:
 
 
 @contextmanager
-def _serve_figures(replica, clock):
+def _serve_figures(replica, clock, spans):
     api = new_api("status")
-    api.include_router(account_routes(replica, clock, SimpleNamespace(sign=partial(sign, key=KEY))))
+    api.include_router(
+        account_routes(replica, clock, SimpleNamespace(sign=partial(sign, key=KEY)), read_spans=lambda: spans)
+    )
     with commands.serve_api(api, "status"):
         yield STATUS.url
 
@@ -99,10 +101,11 @@ def closed_port():
 
 
 @contextmanager
-def statement_services(billing, folder):
+def statement_services(billing, folder, spans=()):
+    """`spans` are the downtime that only monitors have reported."""
     replica = JournalReplica()
     with ExitStack() as stack:
-        status_url = stack.enter_context(_serve_figures(replica, billing.clock))
+        status_url = stack.enter_context(_serve_figures(replica, billing.clock, spans))
         support = stack.enter_context(support_database("sqlite", folder))
         url = stack.enter_context(serve_api(support, billing.clock, support_settings(portal_url=PORTAL)))
         yield Services(billing, replica, status_url, support, url, stack.enter_context(api_client(url)))

@@ -107,6 +107,14 @@ class HeldCreditResponse(Answer):
     review: str | None = Field(default=None, description=f"{_REVIEW}. If no limit is exceeded, `limit` is 0")
 
 
+class CreditReviews(Answer):
+    """The ids of an account's credits whose evidence was doubted. The status service takes both lists as
+    query parameters, to decide which of the account's figures are under review."""
+
+    held: list[str] = Field(default=[], description="Waiting for a review of gaps or unconfirmed outages")
+    released: list[str] = Field(default=[], description="Released although their outages were unconfirmed")
+
+
 class QuarantinedCreditResponse(Answer):
     id: int
     reason: str
@@ -224,6 +232,7 @@ SETTLE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/settlements", li
 CLAIM_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/claims", list[CreditResponse])
 LIST_CLAIMS = Endpoint("GET", "/subscriptions/{subscription}/claims", list[ClaimResponse])
 LIST_HELD_CREDITS = Endpoint("GET", "/held", list[HeldCreditResponse])
+GET_CREDIT_REVIEWS = Endpoint("GET", "/accounts/{account}/credit-reviews", CreditReviews)
 RELEASE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/releases", list[CreditResponse])
 RELEASE_CREDITS = Endpoint("POST", "/releases", ReleasedResponse)
 DECLINE_CREDITS = Endpoint("POST", "/declines", DeclinedResponse)

@@ -46,6 +46,11 @@ class Uptime(Figures):
         description="The part of `window_ms` before the subscription started or after it ended. Only terms "
         "with `whole_period` include this time, and count it as uptime",
     )
+    is_under_review: bool = Field(
+        default=False,
+        description="Whether the verdict depends on unconfirmed downtime, or on a gap in monitoring for "
+        "which a credit is held. While `met` is null, whether `down_ms` includes unconfirmed downtime",
+    )
 
 
 class Outage(Figures):
@@ -64,6 +69,7 @@ class Outage(Figures):
     is_corrected: bool = Field(
         description="Whether a correction covers part of the outage, or has moved its start or end"
     )
+    is_under_review: bool = Field(default=False, description="Whether any of the outage is unconfirmed")
 
 
 class CorrectedTime(Figures):
@@ -106,6 +112,9 @@ class TerminationRight(Figures):
         "uptime target applies"
     )
     periods: list[str] = Field(description="The periods in which uptime was too low, the oldest first")
+    is_under_review: bool = Field(
+        default=False, description="Whether the right depends on measurements that staff have yet to confirm"
+    )
 
 
 class ZeroCredit(Figures):
@@ -130,6 +139,9 @@ class Consequences(Figures):
     )
     zero_credits: list[ZeroCredit] = Field(
         description="The credits that a cap or the minimum amount reduced to zero, the oldest first"
+    )
+    periods_under_review: list[str] = Field(
+        default=[], description="The periods whose uptime is under review, such as 2027-01 or 2027-Q1"
     )
 
 

@@ -97,7 +97,12 @@ class _Writer:
 
     def _termination(self, subscription: str, right: TerminationRight) -> str:
         why = word_termination(right, self._locale.language)
+        if right.is_under_review:
+            return f"{self._name(subscription)}{self._text('colon')}{why}"
         return self._text("may_terminate", subscription=self._name(subscription), why=why)
+
+    def _reserve(self, result: Uptime | Outage) -> str:
+        return self._text("outcome_under_review") if result.is_under_review else ""
 
     def _late_facts(self) -> Section:
         language, rows = self._locale.language, []
@@ -154,18 +159,22 @@ class _Writer:
                     name_period(longer.period, locale), self._text("until_month_end") if is_partial else ""
                 )
                 rows.append([Cell(title), period, *self._figures(longer)])
+            judged = longer or one.uptime
+            whose = f"{title}, {name_period(longer.period, locale)}" if longer else title
             notes += [
-                self._text(key, subscription=title, time=locale.duration(ms))
+                self._text(key, subscription=whose, time=locale.duration(ms))
                 for key, ms in (
-                    ("excluded", one.uptime.excluded_ms),
-                    ("unmeasured", one.uptime.unmeasured_ms),
-                    ("failed_requests", one.uptime.failed_requests_ms),
-                    ("out_of_service", (longer or one.uptime).out_of_service_ms),
+                    ("excluded", judged.excluded_ms),
+                    ("unmeasured", judged.unmeasured_ms),
+                    ("failed_requests", judged.failed_requests_ms),
+                    ("out_of_service", judged.out_of_service_ms),
                 )
                 if ms
             ]
             keys = ("imported", "imported_later") if one.is_imported else ("", "restated")
             notes += [self._text(key, subscription=title)] if (key := keys[one.revision > 1]) else []
+        if any(result.detail for *_, result in rows):
+            notes.append(late_locale(locale.language).text("uptime_review"))
         columns = self._columns(subscription=37, period=29, uptime=-22, promise=-20, downtime=-33, result=29)
         return Part("", columns, rows, notes)
 
@@ -175,7 +184,11 @@ class _Writer:
             Cell(self._locale.percent(uptime.uptime_percent), is_strong=True),
             Cell(self._locale.percent(uptime.target_percent)),
             Cell(self._locale.duration(uptime.down_ms)),
-            Cell(self._text(f"result_{results[uptime.met]}"), is_strong=uptime.met is False),
+            Cell(
+                self._text(f"result_{results[uptime.met]}"),
+                self._reserve(uptime),
+                is_strong=uptime.met is False and not uptime.is_under_review,
+            ),
         ]
 
     def _credits(self) -> Iterator[Part]:
@@ -272,7 +285,10 @@ class _Writer:
 
     def _outage(self, outage: Outage, counts: bool) -> list[Cell]:
         return [
-            Cell(self._instant(outage.starts_at) + ("\u00a0*" if outage.is_corrected else "")),
+            Cell(
+                self._instant(outage.starts_at) + ("\u00a0*" if outage.is_corrected else ""),
+                self._reserve(outage),
+            ),
             Cell(self._text("ongoing") if outage.is_ongoing else self._instant(outage.ends_at)),
             Cell(self._targets(outage.targets)),
             Cell(self._locale.duration(outage.down_ms)),

@@ -8,7 +8,8 @@ from datetime import date
 
 from pydantic import ValidationError
 
-from garant.client import send_request
+from garant.client import add_query, send_request
+from garant.client.billing.credits import CreditReviews
 from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.support.tickets import GET_TICKET_SUBJECTS
 from garant.client.tokens import TokenMissing
@@ -32,9 +33,12 @@ class Sources:
     def __init__(self, status_url: str, status_token: Callable[[], str], support: SupportClient) -> None:
         self._url, self._token, self.support = status_url.rstrip("/"), status_token, support
 
-    async def fetch_figures(self, account: str, month: date) -> AccountMonth:
+    async def fetch_figures(
+        self, account: str, month: date, reviews: CreditReviews | None = None
+    ) -> AccountMonth:
         """Raises StatusAway, and Unavailable where the service does not know the account."""
-        url = self._url + GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}") + "?signed=true"
+        query = {"signed": "true", **dict(reviews or {})}
+        url = self._url + add_query(GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}"), query)
         try:
             headers = {"Authorization": f"Bearer {self._token()}"}
             answer = await asyncio.to_thread(send_request, "GET", url, None, headers, _TIMEOUT_S)

@@ -15,12 +15,14 @@ from pydantic import Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
 from garant.client.billing import statements
+from garant.client.billing.credits import CreditReviews
 from garant.client.billing.customers import Customer
 from garant.client.billing.seller import Seller
 from garant.client.status.account_month import AccountMonth
 from garant.client.status.monthly_list import MonthlyList
 from garant.client.support.profile import Brand
 from garant.errors import NotFound, Unavailable
+from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
@@ -74,11 +76,17 @@ async def gather_statement(
     """The statement of the month that begins on `month`. Raises NotFound where the account had no
     subscription then, and Unavailable while the services disagree or status is away."""
     await asyncio.to_thread(_check_in_service, engine, account, month, clock())
-    figures = await sources.fetch_figures(account, month)
+    reviews = await asyncio.to_thread(_read_reviews, engine, account)
+    figures = await sources.fetch_figures(account, month, reviews)
     statement = await asyncio.to_thread(_add_ledger, engine, rules, figures, month, clock())
     with suppress(SupportAway):
         statement.subjects = await sources.fetch_subjects(account, statement.tickets)
     return statement
+
+
+def _read_reviews(engine: Engine, account: str) -> CreditReviews:
+    with read_transaction(engine) as connection:
+        return read_credit_reviews(connection, account)
 
 
 def _check_in_service(engine: Engine, account: str, month: date, now: int) -> None:

@@ -86,7 +86,7 @@ def read_account_month(replica: JournalReplica, account: str, month: date | None
             as_of=now,
             months=sorted({*map(month_name, months), *(each.month for each in late)}),
             subscriptions=[
-                _subscription_month(history, subscription, month, now)
+                subscription_month(history, subscription, month, now)
                 for history, subscription in subscriptions
                 if month in _months(subscription, present)
             ],
@@ -106,9 +106,10 @@ def _months(subscription: SubscriptionHistory, present: date) -> Iterator[date]:
         month = calendar.next_month(month)
 
 
-def _subscription_month(
+def subscription_month(
     history: History, subscription: SubscriptionHistory, month: date, now: int
 ) -> SubscriptionMonth:
+    """One subscription's figures in the month that begins on `month`, as of `now` (ms)."""
     closed = subscription.months.get(month)
     # A closed month shows what its figures and credits were computed from, and nothing that is assumed.
     timelines = history.targets if closed else PresentTimelines(history.targets, now)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import date
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query
+from fastapi import APIRouter, Depends, Path, Query
 
+from garant.client.billing.credits import CreditReviews
 from garant.client.status.account_month import AccountMonth, Consequences, TicketChanges
 from garant.client.status.late_facts import LateFact
 from services.sla.figures.account_month import read_account_month
@@ -17,10 +18,18 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.evidence.signer import Signer
+from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.unconfirmed.reviews import review_month, without_doubts
 from shared.clock import Clock
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]
+_Credits = Annotated[list[str], Query(default_factory=list, description="From billing's credit reviews")]
+_ReadSpans = Callable[..., Awaitable[Sequence[ReportedSpan]]]
+
+
+async def _no_spans() -> list[ReportedSpan]:
+    return []
 
 
 def account_routes(
@@ -28,12 +37,21 @@ def account_routes(
     clock: Clock,
     signer: Signer | None = None,
     name_target: Callable[[str], str] = lambda _: "",
+    read_spans: _ReadSpans = _no_spans,
 ) -> APIRouter:
-    """They show nothing that the customer may not see, so the portal has them, too."""
-    routes = APIRouter(tags=["figures"])
+    """They show nothing that the customer may not see, so the portal has them, too. The dependency
+    `read_spans` gives the downtime that rests on monitors alone."""
+    routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/months/{month}")
-    def show_month(account: AnyId, month: MonthName, signed: bool = False) -> AccountMonth:
+    def show_month(
+        account: AnyId,
+        month: MonthName,
+        held: _Credits,
+        released: _Credits,
+        signed: bool = False,
+        spans: Sequence[ReportedSpan] = reported,
+    ) -> AccountMonth:
         """A customer's uptime, outages, first responses and quota in a month, or in the `current` one.
         `signed` adds the signed list for a statement, which needs the database."""
         first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
@@ -45,10 +63,16 @@ def account_routes(
             subscriptions = (history.subscriptions[one] for history, ids in owned for one in ids)
             targets = sorted({target for one in subscriptions for target in all_targets(one)})
             names = {one: name for one in targets if (name := name_target(one))}
-            figures = figures.model_copy(update={"target_names": names})
+            first_day, reviewed = date.fromisoformat(f"{figures.month}-01"), []
+            history_of = {name: history for history, ids in owned for name in ids}
+            for shown in figures.subscriptions:
+                history, reviews = history_of[shown.subscription], CreditReviews(held=held, released=released)
+                certain = without_doubts(history, shown.subscription, spans, reviews)
+                reviewed.append(review_month(history, shown, certain, first_day, figures.as_of))
+            figures = figures.model_copy(update={"target_names": names, "subscriptions": reviewed})
             if not (signed and signer):
                 return figures
-            listed = list_month(account, owned, date.fromisoformat(f"{figures.month}-01"))
+            listed = list_month(account, owned, first_day)
         signed_list = signer.sign(f"{listed.model_dump_json()}\n".encode())
         return figures.model_copy(update={"signed_list": signed_list.decode()})
 

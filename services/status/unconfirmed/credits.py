@@ -30,7 +30,7 @@ def rest_on_monitors(
     although the revision that takes it back has not reached billing yet."""
     reported = {span.target: span.starts_at for span in reversed(spans)}  # the first of each target
     numbers = {one.partition for one in credits} & histories.keys()
-    timelines = {number: _assume_up(histories[number], spans) for number in numbers}
+    timelines = {number: assume_up(histories[number], spans) for number in numbers}
     caches: dict[int, dict[Any, Any]] = {number: {} for number in numbers}
     for credit in credits:
         history = histories.get(credit.partition) or History()
@@ -51,7 +51,7 @@ def rest_on_monitors(
             yield credit.total > earned.get(credit.credit, 0)
 
 
-def _assume_up(history: History, spans: Sequence[ReportedSpan]) -> Mapping[str, Timeline]:
+def assume_up(history: History, spans: Sequence[ReportedSpan]) -> Mapping[str, Timeline]:
     """The timelines with the spans as up. Each span is added as the oldest possible import, so that every
     correction and all counted requests overrule it."""
     changed: dict[str, Timeline] = {}

@@ -30,12 +30,13 @@ class ReportedSpan(NamedTuple):
     monitors: Collection[str]
 
 
-def find_reported_spans(state: ProjectionState, lone: LoneVotes) -> list[ReportedSpan]:
-    """The spans of all targets, whether they were corrected or not. Those of one target ascend."""
+def find_reported_spans(state: ProjectionState, lone: LoneVotes, now: int = 0) -> list[ReportedSpan]:
+    """The spans of all targets, whether they were corrected or not. Those of one target ascend. With `now`,
+    an outage that goes on lasts until then, as it does in the figures of an open period."""
     concerned = {target for target, _ in lone}
     spans: list[ReportedSpan] = []
     for target, history in state.targets.items():
-        for span in _walk(state, target, lone) if history.monitors or target in concerned else ():
+        for span in _walk(state, target, lone, now) if history.monitors or target in concerned else ():
             if spans and (spans[-1].target, spans[-1].ends_at) == (target, span.starts_at):
                 before = spans.pop()
                 span = before._replace(ends_at=span.ends_at, monitors={*before.monitors, *span.monitors})
@@ -43,10 +44,10 @@ def find_reported_spans(state: ProjectionState, lone: LoneVotes) -> list[Reporte
     return spans
 
 
-def _walk(state: ProjectionState, target: str, lone: LoneVotes) -> Iterator[ReportedSpan]:
+def _walk(state: ProjectionState, target: str, lone: LoneVotes, now: int) -> Iterator[ReportedSpan]:
     history, terms = state.targets[target], state.terms
     line, last = history.timeline, None  # the latest downtime, until the target is up again
-    ends = [*line.changed_at, line.observed_until][1:]
+    ends = [*line.changed_at, max(line.observed_until, now)][1:]
     for at, end, seen, causes in zip(line.changed_at, ends, line.states, history.causes, strict=True):
         if seen != "down":
             last = None if seen == "up" else last

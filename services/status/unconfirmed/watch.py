@@ -61,6 +61,7 @@ class MonitorWatch:
         """For each outage that lasts, when an agent saw it last. A new process knows only its start."""
         self._disputed: dict[str, list[str]] = {}
         """By monitor, the targets that it keeps down although another location votes up."""
+        self._lone: LoneVotes = {}
         self.asked_at = clock()
         """When billing last asked about credits, or else when this process started."""
 
@@ -83,7 +84,13 @@ class MonitorWatch:
                     rows.append({"target": target, "down_at": at, "since": since, "monitors": monitors})
                 for monitor in monitors if is_disputed else ():
                     self._disputed.setdefault(monitor, []).append(target)
-        return find_reported_spans(state, await asyncio.to_thread(self._remember, rows))
+        self._lone = await asyncio.to_thread(self._remember, rows)
+        return find_reported_spans(state, self._lone)
+
+    def spans_until_now(self) -> list[ReportedSpan]:
+        """The downtime that rests on monitors alone, by the votes that were read last. Needs no database."""
+        # The caller computes its figures a moment later, when a lasting outage has grown.
+        return find_reported_spans(self._projection.state, self._lone, self._clock() + MINUTE)
 
     async def read_unconfirmed(self) -> list[ReportedSpan]:
         """Returns the downtime that rests on monitors alone, and that nobody has confirmed or corrected."""

@@ -1,0 +1,117 @@
+"""Marks a customer's outages, verdicts and rights to terminate as under review (ADR 0012).
+
+A result is under review if it would be different had the doubtful time been up. Doubtful time is unconfirmed
+downtime, unless staff have released its credit, and unmeasured time while billing holds its period's credit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from garant.client.billing.credits import CreditReviews
+from garant.client.status.account_month import Outage, SubscriptionMonth, TerminationRight, Uptime
+from services.sla.audit.recalculation import copy_credits
+from services.sla.figures.account_month import subscription_month
+from services.sla.figures.consequences import period_key
+from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.engine.history import History
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.spans import merge_overlaps, overlay
+from services.sla.projections.measures.subscriptions import all_targets
+from services.status.history.target_history import TargetHistory
+from services.status.unconfirmed.credits import assume_up
+from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
+from shared.calendar import day_start
+from shared.terms.credit_periods import period_dates
+from shared.terms.rules import excluded_is_up, measured_time, reaches_uptime
+
+_Result = TypeVar("_Result", Outage, Uptime, TerminationRight)
+
+
+def without_doubts(
+    history: History, name: str, spans: Sequence[ReportedSpan], reviews: CreditReviews
+) -> SubscriptionView | None:
+    """A copy of the subscription `name` in which the doubtful time was up. None if no time is in doubt."""
+    view = SubscriptionView(history.subscriptions[name], history.targets, history.terms)
+    # Only the corrections in `history` count: a false alarm stays in doubt until the figures have lost it.
+    targets = {target: TargetHistory(view.timeline(target)) for target in all_targets(view.subscription)}
+    unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), targets)
+    accepted = merge_overlaps(_released_times(view, reviews))
+    doubtful = [
+        ReportedSpan(target, begins, ends, monitors)
+        for target, start, end, monitors in unconfirmed
+        for begins, ends, is_doubtful in overlay([(start, end, True)], clip(accepted, start, end), False)
+        if is_doubtful
+    ]
+    if not doubtful and not any(credit.startswith(f"{name}/") for credit in reviews.held):
+        return None
+    certain = SubscriptionView(copy_credits(view.subscription), assume_up(history, doubtful), history.terms)
+    if doubtful:
+        update_credits(certain, min(span.starts_at for span in doubtful), view.subscription.evaluated_at)
+    for month, closed in certain.subscription.months.items():
+        judged, promise = closed.figures.longer or closed.figures, view.terms_of(month).terms.uptime
+        if (
+            promise
+            and judged.met is False
+            and f"{name}/uptime/{period_key(view, month).name}" in reviews.held
+        ):
+            whole_ms = measured_time(judged, excluded_is_up(promise)) + judged.unmeasured_ms
+            met = reaches_uptime(whole_ms, judged.down_ms, promise.target_percent)
+            longer = {closed.figures.length: replace(judged, unmeasured_ms=0, met=met)}
+            changes = longer if closed.figures.longer else {"unmeasured_ms": 0, "met": met}
+            closed.figures = replace(closed.figures, **changes)
+    return certain
+
+
+def _released_times(view: SubscriptionView, reviews: CreditReviews) -> Iterator[tuple[int, int]]:
+    """The start and end (ms) of each period or outage whose credit staff have released."""
+    for key, _ in granted_credits(view):
+        if f"{view.subscription.subscription}/{key.cause}/{key.name}" not in reviews.released:
+            continue
+        if dates := period_dates(key.period):
+            yield day_start(dates[0], view.zone), day_start(dates[1], view.zone)
+        else:
+            findings = findings_since(view, key.at, view.subscription.evaluated_at)[2]
+            for down in findings.long_outages:
+                if down[0][0] == key.at:
+                    yield key.at, findings.ends.get(key.at, down[-1][1])
+
+
+def review_month(
+    history: History, shown: SubscriptionMonth, view: SubscriptionView | None, month: date, now: int
+) -> SubscriptionMonth:
+    """Returns `shown` with a mark on each result that is different in the `view` from `without_doubts`."""
+    if view is None:
+        return shown
+    certain = subscription_month(replace(history, targets=view.targets), view.subscription, month, now)
+    outages = {(outage.starts_at, outage.down_ms) for outage in certain.outages}
+    marked = {
+        "uptime": _review_uptime(shown.uptime, certain.uptime),
+        "quarter": _review_uptime(shown.quarter, certain.quarter),
+        "year": _review_uptime(shown.year, certain.year),
+        "outages": [
+            mark_review(outage, (outage.starts_at, outage.down_ms) not in outages) for outage in shown.outages
+        ],
+        "termination": shown.termination and mark_review(shown.termination, certain.termination is None),
+    }
+    return shown.model_copy(update=marked)
+
+
+def _review_uptime(shown: Uptime | None, certain: Uptime | None) -> Uptime | None:
+    if shown is None or certain is None:
+        return shown
+    # Until a period has a verdict, its forecast and its expected credit depend on all of its downtime.
+    is_different = shown.down_ms > certain.down_ms if shown.met is None else shown.met != certain.met
+    return mark_review(shown, is_different)
+
+
+def mark_review(result: _Result, is_under_review: bool) -> _Result:
+    """A copy of `result` that says whether it is under review."""
+    return result.model_copy(update={"is_under_review": is_under_review})
