@@ -18,6 +18,7 @@ from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
 from tests.broker import FEW_PARTITIONS
 from tests.faults.garant_processes import process_starter
+from tests.shifted_clock import movable_clock_variables
 from tests.waiting import NO_QUIET_PERIOD, WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
@@ -74,8 +75,9 @@ def _run(program: str, arguments: Sequence[str], environment: Mapping[str, str])
         command = [program, *arguments]
         done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=4 * WITHIN_S)
         return done.returncode, done.stdout + done.stderr
+    starter = process_starter(**movable_clock_variables(environment))
     with NamedTemporaryFile("r") as output, NamedTemporaryFile("r") as errors:
-        process = process_starter().start(arguments, environment, Path(output.name), Path(errors.name))
+        process = starter.start(arguments, environment, Path(output.name), Path(errors.name))
         try:
             return process.wait(4 * WITHIN_S), output.read() + errors.read()
         finally:

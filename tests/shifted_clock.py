@@ -18,6 +18,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Mapping
 from datetime import UTC, date, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -43,6 +44,11 @@ class MovableClock:
     def move_to(self, instant: datetime) -> None:
         """Sets the clock to `instant`, or less than a second later, also in processes that are running."""
         self._ahead_s[0] = math.ceil(instant.timestamp() - time.time())
+
+
+def movable_clock_variables(environment: Mapping[str, str]) -> dict[str, str]:
+    """The part of `environment` that comes from a `MovableClock`, if any does."""
+    return {name: environment[name] for name in ("LD_PRELOAD", "AHEAD_FILE") if "AHEAD_FILE" in environment}
 
 
 def _compile_library(folder: Path) -> str:

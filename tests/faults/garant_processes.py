@@ -131,8 +131,9 @@ class Starter:
 
 
 @cache
-def process_starter() -> Starter:
-    """The starting process, one for the whole test run; what it started ends with it.
+def process_starter(**variables: str) -> Starter:
+    """The starting process, one for the whole test run; what it started ends with it. `variables` are for
+    what a forked process cannot take from its own environment, such as LD_PRELOAD.
 
     To be called from the main thread first: the process ends with the thread that started it.
     """
@@ -140,6 +141,7 @@ def process_starter() -> Starter:
     process = subprocess.Popen(
         [sys.executable, "-m", "tests.faults.garant_processes"],
         cwd=ROOT,
+        env=os.environ | variables,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,
