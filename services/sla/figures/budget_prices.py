@@ -12,14 +12,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from garant.money import Amount, round_half_up
-from services.sla.figures.consequences import has_credit_limits, period_credit
+from services.sla.figures.consequences import has_credit_limits, period_credit, recent_months
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import CreditKey
+from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.promises.caps import apply_caps
 from services.sla.projections.promises.late_credits import growing_since, late_credits
-from services.sla.projections.promises.uptime import next_close
 from shared import calendar
 from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
@@ -92,11 +92,11 @@ def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditA
     """Credits that will use the caps although they may not be granted yet: those of months that have ended
     and are still open, and of overdue tickets, as if they were answered at `now` (ms)."""
     pending: dict[CreditKey, CreditAmount] = {}
-    present = calendar.month_of(calendar.local_date(now, view.zone))
-    month = closing[1] if (closing := next_close(view)) else present
-    while month < present:
-        pending |= period_credit(view, month, now)
-        month = calendar.next_month(month)
+    # No cap reaches back further. Months close out of order where their terms wait for different times.
+    for month in recent_months(now, view.zone)[:-1]:
+        is_open = month not in view.subscription.months and has_window(view, month)
+        if is_open and view.terms_of(month).terms.uptime:
+            pending |= period_credit(view, month, now)
     if view.subscription.late_tickets and (since := growing_since(view)) < now:
         answered = {
             name: replace(one, is_answered=True, late_until=min(one.late_until, now))

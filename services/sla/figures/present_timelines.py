@@ -4,9 +4,11 @@ own end up to an hour ago."""
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from typing import get_args
 
 from msgspec.structs import replace
 
+from garant.choices import TERM_MONTHS, PeriodLength
 from garant.events import DowntimeCorrected
 from garant.time import DAY, MINUTE, Instant
 from services.sla.projections.measures.timeline import (
@@ -18,7 +20,8 @@ from services.sla.projections.measures.timeline import (
 
 REPORT_OVERDUE_MS = 90 * MINUTE
 """A target that is probed is reported when its state changes, and once an hour."""
-_LONGER_THAN_ANY_PERIOD_MS = 124 * DAY
+_LONGER_THAN_ANY_PERIOD_MS = (max(TERM_MONTHS[length] for length in get_args(PeriodLength)) + 1) * 31 * DAY
+"""The longest period that terms can judge, and the month after it, into which an outage can last."""
 
 
 def lasting_until(timeline: Timeline, now: int) -> Timeline:

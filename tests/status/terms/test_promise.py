@@ -59,6 +59,12 @@ def test_a_yearly_promise_has_its_verdict_on_the_year():
     assert '<th scope="row">2026 <small>so far' in render(site, COMPONENT)
 
 
+def test_a_year_that_can_still_be_met_is_not_called_breached_in_january():
+    now = "2027-01-20 12:00"  # 99.5 % of a year allow 43 hours and 48 minutes
+    site = page_under(promising(period="year"), *outage("2027-01-10 08:00", 43 * 60), until=now).at(now)
+    assert 'yearly SLA: <span class="below">below SLA so far' in render(site, "index.html")
+
+
 def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
     terms = promising(period="quarter")
     site = page_under(terms, *outage("2026-08-02 10:00", 600), *outage("2026-10-02 10:00", 600)).at(NOW)
