@@ -50,7 +50,7 @@ def ending_in(ms, total=1):
     return RequestsCounted("app", Instant(now - 9 * HOUR), Instant(now + ms), total, 0)
 
 
-@pytest.mark.parametrize("ahead", [2 * MINUTE, 72 * 365 * 24 * HOUR])
+@pytest.mark.parametrize("ahead", [2 * MINUTE, 365 * 24 * HOUR])
 def test_a_count_that_ends_in_the_future_is_refused_with_its_line(ahead):
     with pytest.raises(
         Unpublishable, match=r"line 2: .*future.*when its interval is over.* Nothing was publ"
@@ -59,7 +59,7 @@ def test_a_count_that_ends_in_the_future_is_refused_with_its_line(ahead):
 
 
 def test_clocks_may_differ_a_little_and_a_count_of_the_future_can_be_withdrawn():
-    counts = [ending_in(50 * SECOND), ending_in(72 * 365 * 24 * HOUR, total=0)]
+    counts = [ending_in(50 * SECOND), ending_in(365 * 24 * HOUR, total=0)]
     assert read_events(map(encode, counts)) == counts
 
 
