@@ -217,7 +217,7 @@ class _Writer:
         if about.runs_out_at is not None:
             yield self.text("runs_out"), self.text("if_down", at=self.time(about.runs_out_at))
         yield from self._money("earned", about.earned)
-        yield from self._money("breach_costs", about.at_stake)
+        yield from self._money("outage_costs" if about.missed else "breach_costs", about.at_stake)
         for one in about.subscriptions:
             left, allowed = self.duration(one.left_ms), self.duration(one.allowed_ms)
             key = "missed" if one.is_missed else "left"

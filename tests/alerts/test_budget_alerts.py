@@ -11,7 +11,7 @@ from garant import events
 from garant.terms import BUILT_IN, Cap, CreditTerms, OutageTerms, PerDay, StartedDay, Termination
 from garant.time import HOUR, Instant
 from tests.alerts.installation import Installation, published, words
-from tests.sla.other_terms import promise, publish, uptime
+from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import announced, started, terms_with
 
 
@@ -160,6 +160,13 @@ def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(en
     assert "The threshold of 24 h falls on 11 Nov 2026, 12:00." in words(alert)
     here.start()
     assert here.alerts(10 * 60) == []
+
+
+def test_the_next_tier_is_at_stake_once_the_promise_is_broken(engine):
+    terms = promise(uptime(target_percent=Decimal(100), credit=tiers(("100", "10"), ("99", "25"))))
+    here = Installation(engine, publish(terms), started(price="3000.00", term="month"))
+    here.down()
+    assert "Credits at stake: CHF 450.00" in words(*here.alerts(5, "budget"))
 
 
 @pytest.mark.parametrize(

@@ -100,6 +100,24 @@ def test_where_a_breach_alone_earns_nothing_the_first_credit_is_at_stake(section
     assert sum_stakes(served.book.groups())[0].first_credit == (further[1] if further else 0)
 
 
+def test_the_next_tier_of_a_breached_customer_is_at_stake():
+    terms = promise(uptime(credit=tiers(("99.9", "10"), ("99", "25"))))
+    served = served_at("2026-11-10 08:00", terms, ("2026-11-10 01:00", "2026-11-10 08:00"))
+    (before,) = sum_stakes(served.book.groups())
+    assert (before.expected_credit, before.first_credit) == (300_00, 450_00)
+    served.story.at("2026-11-10 08:13")
+    served.catch_up()
+    (after,) = sum_stakes(served.book.groups())
+    assert (after.expected_credit, after.first_credit) == (750_00, 0)
+
+
+def test_a_yearly_budget_allows_the_whole_years_downtime_in_january():
+    story = subscribed(promise(uptime(period="year")), "2027-01-01")
+    story.observe("2027-01-01 00:00", "2027-01-20 12:00", ("2027-01-10 08:00", "2027-01-10 12:00"))
+    budget = budgets(ServedBudgets(story))["S-1"]
+    assert (budget.allowed_ms // MINUTE, budget.is_missed, budget.expected_credit) == (525, False, 0)
+
+
 def test_a_period_that_ends_before_its_budget_cannot_be_breached():
     served = served_at("2026-11-30 23:00", promise())
     assert budgets(served)["S-1"].breach_credit == 3_00

@@ -135,8 +135,8 @@ class Stake(Figures):
         "missed its uptime target"
     )
     first_credit: Money = Field(
-        description="Like `breach_credit`, but a budget that earns no credit by just missing its target "
-        "adds its `next_credit` instead"
+        description="The amount at stake: the first further credit of each budget. That is its "
+        "`breach_credit`, or its `next_credit` if it is missed already or a breach alone earns nothing"
     )
 
 

@@ -125,8 +125,8 @@ class BudgetsUsed(Figures):
     )
     earned: list[CreditSum] = Field(description="The credits that the period's downtime has earned")
     at_stake: list[CreditSum] = Field(
-        description="The further credits, by currency, that would be due if each budget that is not yet "
-        "missed had enough downtime to earn its next credit"
+        description="The further credits, by currency, that would be due if each budget had "
+        "enough downtime to earn its next credit"
     )
     unmeasured_targets: list[str] = Field(
         default=[],

@@ -236,9 +236,8 @@ class BudgetGroup:
         sums: dict[str, tuple[int, int, int]] = {}
         for payer in self.payers:
             expected, breach, further = self._amounts(payer)
-            first = 0 if self.time_budget.is_missed else breach or further
             before = sums.get(payer.currency, (0, 0, 0))
-            sums[payer.currency] = before[0] + expected, before[1] + breach, before[2] + first
+            sums[payer.currency] = before[0] + expected, before[1] + breach, before[2] + (breach or further)
         return sums
 
     def _amounts(self, payer: Payer) -> tuple[int, int, int]:

@@ -137,7 +137,6 @@ def _describe(percent: int, affected: Affected, targets: list[str]) -> BudgetsUs
         at_stake=sum_credits(
             (one.currency, one.breach_credit or (one.next_credit.credit if one.next_credit else 0))
             for one in budgets
-            if not one.is_missed
         ),
     )
 
