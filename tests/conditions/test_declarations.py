@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
@@ -65,6 +66,6 @@ def test_it_says_the_same_in_every_language(folder, one):
 def test_each_leads_to_a_page_of_the_console():
     routes = [route for screen in find_screens() for route in screen.routes.routes if "GET" in route.methods]
     for _, one in DECLARED:
-        path = link_case(one, ConditionCase(subject="x")).partition("#")[0]
+        path = urlsplit(link_case(one, ConditionCase(subject="x"))).path
         patterns = [re.sub(r"\{\w+(:\w+)?\}", "x", route.path) for route in routes]
         assert path in patterns, one.name

@@ -1,16 +1,30 @@
-"""The conditions that need a person, as lines for Today and System."""
+"""The conditions that need a person, as lines for Today, System and the pages that they link to."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import re
+from collections.abc import Collection, Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from urllib.parse import unquote, urlsplit
 
 from garant.client.conditions import ActiveCondition
+from garant.time import MINUTE, SECOND
 from services.console.pages.context import PageContext
 from services.console.staff.task import Task
-from shared.conditions.collect import collect_conditions, drop_pending
+from shared.conditions.collect import SERVICES, collect_conditions, drop_pending
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.conditions.watch import find_expiring_certificates
 from shared.conditions.wording import link_case, word_advice, word_case
+
+_FRESH_MS, _USABLE_MS = 10 * SECOND, 2 * MINUTE
+_WAIT_S = 0.1
+_MAX_CASES = 5
+_LINKED_PAGES = {
+    urlsplit(kind.page).path
+    for service in ("probe", *(service.name for service in SERVICES))
+    for kind in read_declarations(f"services.{service}").values()
+    if not kind.is_listed
+} - {"/today", "/system"}  # these two read the conditions themselves
 
 
 def read_conditions(now: int) -> list[ActiveCondition]:
@@ -38,3 +52,36 @@ def condition_tasks(request: PageContext, conditions: Iterable[ActiveCondition],
                 advice=word_advice(one, locale) if case is shown[-1] else "",
                 runbook=one.rules[0] if one.rules else "",
             )
+
+
+class PageConditions:
+    """The cases that link to a page, which the layout shows above it. All pages share one recent answer of
+    the services, and only the page that renews it waits, for a moment at most."""
+
+    def __init__(self, calls: ThreadPoolExecutor) -> None:
+        self._calls, self._asked_at = calls, 0
+        self._answer: Future[list[ActiveCondition]] = Future()
+        self._known: list[ActiveCondition] = []
+
+    def forget(self) -> None:
+        """Makes the next page ask the services again, because a form may have ended a condition."""
+        self._asked_at = 0
+
+    def read(self, request: PageContext, skipped: Collection[str]) -> tuple[list[Task], bool]:
+        """The page's lines, without the `skipped` conditions, and whether a newer answer is on its way."""
+        path = request.request.scope["path"]
+        is_linked = any(re.fullmatch(page.format(subject="[^/]+"), path) for page in _LINKED_PAGES)
+        if request.request.method != "GET" or not is_linked:
+            return [], False
+        if (age := abs(request.now - self._asked_at)) >= _FRESH_MS:
+            self._answer, self._asked_at = self._calls.submit(read_conditions, request.now), request.now
+            self._known = self._known if age < _USABLE_MS else []
+            wait([self._answer], _WAIT_S)
+        answer, linking = self._answer, []
+        if (is_done := answer.done()) and not answer.exception():
+            self._known = answer.result()
+        for kind in self._known:
+            if not kind.is_listed and kind.name not in skipped:
+                cases = [case for case in kind.cases if unquote(urlsplit(link_case(kind, case)).path) == path]
+                linking.append(kind.model_copy(update={"cases": cases}))
+        return [*condition_tasks(request, linking, _MAX_CASES)], not is_done

@@ -24,6 +24,7 @@ from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.people import Person
 from services.console.access.sessions import Session, Sessions
 from services.console.lookups.colleagues import read_colleagues, read_contact_name
+from services.console.lookups.conditions import PageConditions
 from services.console.lookups.customers import Customers
 from services.console.lookups.target_lists import TargetLists
 from services.console.lookups.zone import ConsoleZone
@@ -52,6 +53,7 @@ class Console:
         self.target_lists = TargetLists()
         self.calls = ThreadPoolExecutor(32, "call")
         """For services that are asked at the same time."""
+        self.conditions = PageConditions(self.calls)
         self.imports = ThreadPoolExecutor(2, "import")
         """For imports and their previews, each of which holds a whole file in memory."""
 
@@ -206,6 +208,7 @@ async def read_context(request: Request) -> RequestContext:
         if not console.sessions.accepts(token, session):
             raise ForeignForm
         console.zone.doubt()
+        console.conditions.forget()
     await run_in_threadpool(console.profile.read)  # its country decides how numbers are written
     return RequestContext(request, console, session, form)
 

@@ -85,7 +85,7 @@ def show(request: StaffRequest) -> Response:
     """Every service and every location, with what to do where something is wrong."""
     read = request.start(partial(read_conditions, request.now))
     metrics = request.call_all({one.name: partial(read_metrics, one) for one in SERVICES})
-    conditions = [one for one in read() or () if one.role == Role.OPERATIONS]
+    conditions = [one for one in read() or () if one.role == Role.OPERATIONS or one.page == "/system"]
     services = [_service(one.name, conditions, metrics[one.name]) for one in SERVICES]
     away = {one.name for one in services if one.state == "away"}
     # The SLA service misses a location only while others report; a condition above says that it is silent.
