@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+
 import click
 
 from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.commands.typed_values import ADDRESS, SENDER
 from garant.choices import Role
-from garant.client import SUPPORT
+from garant.client import SUPPORT, send_request
 from garant.client.support import staff
 
 app = click.Group(help="Manage the staff who sign in to the console by email.")
@@ -62,5 +65,23 @@ def _find(person: str) -> staff.StaffMember:
 
 
 def _print_link(person: str) -> None:
-    click.echo(SUPPORT.call(staff.MAKE_STAFF_LINK, person).url)
-    click.echo("This link works once, for one hour, in any browser. Keep it secret.", err=True)
+    url = SUPPORT.call(staff.MAKE_STAFF_LINK, person).url
+    hint = "This link works once, for one hour, in any browser. Keep it secret."
+    if _lacks_email_sign_in(page := url.rpartition("/link#")[0]):
+        url = page
+        hint = (
+            "This console has no sign-in by email, so an invitation gives no access. Sign in at the address "
+            "above, or set GARANT_CONSOLE_EMAIL_SIGN_IN=true, restart Garant and run `garant staff link`."
+        )
+    click.echo(url)
+    click.echo(hint, err=True)
+
+
+def _lacks_email_sign_in(page: str) -> bool:
+    """Whether the console has the sign-in `page`, but no page for links. The console is asked because its
+    settings may not be this terminal's. In doubt this is False: a link may be somebody's only way in."""
+    if os.environ.get("GARANT_CONSOLE_EMAIL_SIGN_IN") != "true":
+        with suppress(OSError):
+            statuses = [send_request("GET", url, timeout_s=3).status for url in (page, f"{page}/link")]
+            return statuses == [200, 404]
+    return False

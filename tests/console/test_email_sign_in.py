@@ -11,6 +11,7 @@ from playwright.sync_api import expect
 from sqlalchemy import select
 
 from cli.commands.staff import app as staff_command
+from cli.local.ports import free_port
 from cli.platform.check_outside import _diagnose_links
 from cli.platform.check_settings import ServiceInputs
 from garant.client import SUPPORT
@@ -28,7 +29,7 @@ from services.support.installation.staff import staff_access
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from shared.requests.support.staff import StaffLinkRequest, StaffLinkUse
-from tests.commands.helper import garant
+from tests.commands.helper import garant, run
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.console.portal import new_portal, read_link
@@ -71,7 +72,7 @@ def visit(tmp_path):
 
 
 def staff(line):
-    result = CliRunner().invoke(staff_command, line)
+    result = CliRunner().invoke(staff_command, line, env={"GARANT_CONSOLE_EMAIL_SIGN_IN": "true"})
     assert result.exit_code == 0, result.output
     return result.stdout.strip()
 
@@ -104,6 +105,21 @@ def redeem(engine, text, asked, now):
     return do(
         engine, staff_access.start_session, StaffLinkUse(secret=LINK_SECRET.search(text)[0], asked=asked), now
     )
+
+
+@pytest.mark.parametrize("console", ["by email", "without email", "stopped"])
+def test_no_link_is_printed_that_the_console_does_not_know(console, engine, start_console, clean_environment):
+    port, is_dead = free_port(), console == "without email"
+    address = f"http://127.0.0.1:{port}"
+    if console != "stopped":
+        kafka = f"127.0.0.1:{free_port()}"
+        start_console(port, GARANT_CONSOLE_EMAIL_SIGN_IN=str(not is_dead), GARANT_KAFKA_BOOTSTRAP=kafka)
+    with serve_api(engine, wall_clock, support_settings(console_url=address)) as url:
+        clean_environment.setenv("GARANT_SUPPORT_URL", url)
+        for result in (run(f"staff invite {EVE} --role admin"), run(f"staff link {EVE}")):
+            assert result.exit_code == 0
+            assert result.stdout.partition("#")[0] == address + ("/sign-in\n" if is_dead else "/sign-in/link")
+            assert ("GARANT_CONSOLE_EMAIL_SIGN_IN=true" in result.stderr) == is_dead
 
 
 def test_a_printed_link_works_once_and_signing_out_ends_the_session_at_support(visit, engine, tmp_path):
