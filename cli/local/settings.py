@@ -19,11 +19,16 @@ class ImageSettings(Settings):
     """Set by the image of compose.yaml, where people run commands and keep settings in another way."""
 
 
-class LocalSettings(ImageSettings):
-    """The services read their ports from the same variables."""
+class BrokerSettings(ImageSettings):
+    """What commands need to find Kafka. It can be read while other ports have mistakes."""
 
     broker_port: int = Field(default=29092, ge=1, le=65_535)
     """The port of the Kafka that Garant starts itself."""
+
+
+class LocalSettings(BrokerSettings):
+    """The services read their ports from the same variables."""
+
     sla_port: int = Field(default=28082, ge=1, le=65_535)
     billing_port: int = Field(default=28083, ge=1, le=65_535)
     support_port: int = Field(default=28084, ge=1, le=65_535)

@@ -160,7 +160,7 @@ def _kafka_settings(service: str, secrets: Secrets) -> KafkaSettings:
         own = _kafka_login(service, secrets)
     if protocol.endswith("SSL") and (certificate := secrets.path(service, "tls.crt")) is not None:
         own |= {"cert_file": certificate, "key_file": secrets.path(service, "tls.key")}
-    return KafkaSettings(**own) if own else find_kafka()
+    return find_kafka(**own)
 
 
 def _kafka_login(service: str, secrets: Secrets) -> dict[str, Any]:
