@@ -18,6 +18,7 @@ from sqlalchemy import (
 )
 
 from shared.database.config import DatabaseConfig, DatabaseUnusable
+from shared.database.errors import translate_database_errors
 
 MIGRATING, PUBLISHING, SENDING, WATCHING, CALLING_WEBHOOKS = 1, 2, 3, 4, 5
 PUBLISHING_CREDITS, TRANSFERRING_CREDITS = 6, 7
@@ -79,12 +80,14 @@ def try_lock(connection: Connection, purpose: int) -> bool:
 @contextmanager
 def lock_database_file(engine: Engine, config: DatabaseConfig) -> Iterator[None]:
     """Holds the lock of a SQLite file, which one process may use at a time. The kernel releases it when the
-    process ends, however it ends. Does nothing for PostgreSQL.
+    process ends, however it ends. PostgreSQL needs no lock.
 
-    Raises DatabaseUnusable where another process holds it.
+    Raises DatabaseUnusable where another process holds it, and where either kind of database fails inside the
+    block. Each service starts and runs in this block.
     """
     if engine.dialect.name != "sqlite" or engine.url.database is None:
-        yield
+        with translate_database_errors(config):
+            yield
         return
     lock: Any = os.open(f"{engine.url.database}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
@@ -96,6 +99,7 @@ def lock_database_file(engine: Engine, config: DatabaseConfig) -> Iterator[None]
             f"own GARANT_HOME; several instances share PostgreSQL ({config.setting})."
         ) from None
     try:
-        yield
+        with translate_database_errors(config):
+            yield
     finally:
         os.close(lock)
