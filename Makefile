@@ -62,9 +62,14 @@ $(RUNNABLE): uv.lock pyproject.toml
 up: $(RUNNABLE) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstration
 	@$(BIN)/garant up $(if $(filter-out 0 no off false,$(EMPTY)),--empty)
 
+ON_DATE = $(if $(TEST_DATE),$(BIN)/python -m tests.shifted_clock $(TEST_DATE))
+# Downloads come first, because on that date the server's certificate may have expired.
+FETCH_JARS = for lock in deploy/*/jars.lock tests/*/*.lock; do $(BIN)/python -m cli.local.jars $$lock || exit; done
+
 .PHONY: test
-test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another
-	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(BIN)/pytest -n $(WORKERS) --dist loadfile \
+test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another; TEST_DATE=2028-02-29
+	@$(if $(TEST_DATE),$(FETCH_JARS))
+	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(ON_DATE) $(BIN)/pytest -n $(WORKERS) --dist loadfile \
 	  $(if $(filter file,$(origin TESTS)),--suite quick) $(TESTS)
 	@$(if $(filter file,$(origin TESTS)),echo "$(ALSO_LEFT_OUT)")
 

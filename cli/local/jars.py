@@ -136,5 +136,5 @@ def _tls_context() -> ssl.SSLContext:
     return context
 
 
-if __name__ == "__main__":  # as an image is built: python -m cli.local.jars LOCK FOLDER
-    fetch_jars(Path(sys.argv[1]), Console(), Path(sys.argv[2]))
+if __name__ == "__main__":  # for images and tests: python -m cli.local.jars LOCK [FOLDER]
+    fetch_jars(Path(sys.argv[1]), Console(), *map(Path, sys.argv[2:]))
