@@ -250,7 +250,8 @@ def _answers_everywhere(probed: dict[str, Any]) -> bool:
 def remove_target(target: str, yes: bool = False) -> None:
     """Stop monitoring a target. Its history and credits are kept.
 
-    It first names the subscriptions that depend on the target.
+    It first names the subscriptions that depend on the target. An ongoing outage counts until monitoring
+    stops.
     """
     confirm_removal(target, is_confirmed=yes)
     STATUS.call(REMOVE_TARGET, target)

@@ -180,6 +180,8 @@ def test_imported_and_corrected_outages_and_removed_targets_are_no_news(engine):
     here.down("db")
     here.instance.projection.apply(PROBE_TARGETS, 0, 0, b"", (), here.now + 1, b"db")
     assert here.alerts(1) == []
+    here.publish(events.TargetStateChanged("db", here.clock(), "unmeasured", here.clock(), ()))
+    assert here.alerts(1) == []
 
 
 def test_a_state_that_is_dated_far_ahead_hides_no_outage(engine):

@@ -22,6 +22,7 @@ from garant.events import (
 )
 from garant.events.codec import decode_event, encode
 from garant.time import HOUR, MINUTE, Instant, format_instant, parse_instant
+from services.sla.projections.states.silence import FIRST_ENDING_STEP, end_measuring
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from shared.kafka.blocking_reader import Record
@@ -40,12 +41,14 @@ class Partition:
 
     archived_at = None
 
-    def __init__(self, timed_events):
+    def __init__(self, timed_events, ended_after=()):
         self.first, self.results, self.changes, states = 0, [], [], {}
         for offset, (now, event) in enumerate(timed_events):
             self.results.append(Record(0, offset, now, None, encode(event), {}))
             for step, one in enumerate(apply_probe_event(states, event, now)):
                 self.publish(one, origin=f"probe.results/0/{offset}/{step}")
+            for step, ending in enumerate(end_measuring(states, states if offset in ended_after else ())):
+                self.publish(ending, origin=f"probe.results/0/{offset}/{FIRST_ENDING_STEP + step}")
         data = zlib.compress(encode_states(states, {}))
         self.snapshot = Snapshot(STATE_VERSION, len(self.results) - 1, data)
 
@@ -240,3 +243,20 @@ def test_no_edge_of_a_troubled_history_is_a_false_alarm() -> None:
             assert findings.differences == [], (seed, first)
             compared += int(findings.compared[0].split()[0])
     assert compared > tries(500), "the edge must not swallow the history"
+
+
+@pytest.mark.parametrize("first", [0, 30])
+def test_endings_agree_with_the_replay_whether_they_were_taken_back_or_not(first) -> None:
+    partition = Partition(probed(two_outages), ended_after=range(0, 289, 9))
+    partition.first = first
+    assert partition.changes[-1] == partition.last_change("unmeasured")
+    findings = compare_states(partition, LATER)
+    assert (findings.differences, findings.stated) == ([], [])
+
+
+@pytest.mark.parametrize(("cause", "kind"), [(48, "missing-state"), (288, "changed-state")])
+def test_a_false_ending_does_not_hide_an_outage(cause, kind) -> None:
+    partition, at = Partition(probed(two_outages)), Instant(BEGAN + 2 * HOUR)
+    ending = TargetStateChanged("shop", at, "unmeasured", at, ())
+    partition.publish(ending, origin=f"probe.results/0/{cause}/{FIRST_ENDING_STEP}")
+    assert [name.partition(":")[0] for name in differences(partition)] == [kind]

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
+
+import pytest
+from msgspec import msgpack
 
 from cli.publish import publish_events
 from garant.events import (
@@ -14,12 +18,15 @@ from garant.events import (
     ProbeResults,
     TargetStateChanged,
 )
-from garant.events.codec import encode
+from garant.events.codec import decode_event, encode
 from garant.time import MINUTE, Instant
+from services.sla.projections.states import silence, state_codec
+from services.sla.runtime import uptime_worker
+from shared.kafka import idle_fetches
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.topics import DEAD_LETTERS, PROBE_RESULTS, UPTIME_CHANGES
-from tests.sla.probe_story import T0, declared
+from shared.topics import DEAD_LETTERS, JOURNAL, PROBE_RESULTS, UPTIME_CHANGES
+from tests.sla.probe_story import T0, changes, declared, result
 from tests.sla.service import sla_service, values
 from tests.sla.test_service import produce
 
@@ -73,3 +80,61 @@ async def test_records_that_are_read_again_change_nothing(topics: KafkaSettings)
         assert partition.states["app"] is before
         assert partition.position == again[-1].offset
         assert len(list(read_topic(topics, UPTIME_CHANGES))) == 1
+
+
+def shorten_silence(patch: pytest.MonkeyPatch) -> None:
+    longest = silence.longest_silence
+    patch.setattr(silence, "longest_silence", lambda state: longest(state) and 1)
+    patch.setattr(silence, "_LOOK_EVERY_MS", 1)
+    patch.setattr(idle_fetches, "LONG_WAIT_MS", 100)
+
+
+def states_of(service: Any) -> list[str]:
+    partitions = list(service.uptime.partitions.values())
+    return [state.status.state for partition in partitions for state in list(partition.states.values())]
+
+
+def published_changes(topics: KafkaSettings) -> list[tuple[int, str]]:
+    return changes(map(decode_event, values(topics, UPTIME_CHANGES)))
+
+
+OUTAGE = (declared(), result(T0, "down"), result(T0 + MINUTE, "down"))
+
+
+async def test_an_ending_outlives_a_stop_before_it_is_published_and_spooled_results_take_it_back(
+    topics: KafkaSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shorten_silence(monkeypatch)
+    await publish_events(topics, OUTAGE, "/test")
+    with monkeypatch.context() as patch:
+        patch.setattr(uptime_worker.UptimeWorker, "_publish_endings", AsyncMock())
+        async with sla_service(topics) as service:
+            await service.until(lambda: published_changes(topics) and states_of(service) == ["unmeasured"])
+    await publish_events(topics, [result(T0 + 2 * MINUTE, "down")], "/test")
+    async with sla_service(topics) as service:
+        await service.until(lambda: sum(b"TargetStateChanged" in entry for entry in journal(topics)) == 4)
+    assert published_changes(topics) == [(0, "down"), (2, "unmeasured"), (2, "down"), (3, "unmeasured")]
+
+
+def journal(topics: KafkaSettings) -> list[bytes]:
+    return [record.value or b"" for record in read_topic(topics, JOURNAL) if record.partition == 0]
+
+
+async def test_a_target_that_fell_silent_under_an_earlier_release_is_left_as_it_was(
+    topics: KafkaSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def encode_without_endings(*saved: Any) -> bytes:
+        return msgpack.encode(msgpack.decode(state_codec.encode_states(*saved))[:-1])
+
+    await publish_events(topics, OUTAGE, "/test")
+    with monkeypatch.context() as patch:
+        patch.setattr(uptime_worker, "encode_states", encode_without_endings)
+        async with sla_service(topics) as service:
+            await service.until(lambda: published_changes(topics))
+    shorten_silence(monkeypatch)
+    monkeypatch.setattr(uptime_worker, "wall_clock", lambda: T0 + 5 * MINUTE)
+    async with sla_service(topics) as service:
+        new = [declared(target="new", confirm_up=1), result(T0 + 9 * MINUTE, "up", target="new")]
+        await publish_events(topics, new, "/test")
+        await service.until(lambda: (10, "unmeasured") in published_changes(topics))
+        assert sorted(states_of(service)) == ["down", "unmeasured"]

@@ -21,6 +21,7 @@ from garant.events.codec import Undecodable, decode_event
 from garant.events.origin import ORIGIN, Origin, parse_origin
 from garant.text import blank_unprintable
 from garant.time import format_instant, plausible_instant
+from services.sla.projections.states.silence import FIRST_ENDING_STEP
 from services.sla.projections.states.uptime_projection import UptimeEvent
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import AUTHOR
@@ -47,6 +48,8 @@ class PublishedChanges(Struct):
     """Records that name a probe result as their cause, though none can be."""
     counts: dict[tuple[str, str], tuple[int, int]] = {}
     """By target and producer: the index of its line in `stated`, and how many counts of requests it has."""
+    endings: set[int] = set()
+    """The offsets of the events that end the measuring of a silent target."""
 
 
 def read_changes(records: Iterable[Record]) -> PublishedChanges:
@@ -86,6 +89,8 @@ def _add_caused(changes: PublishedChanges, record: Record, origin: Origin, event
     of_cause = changes.by_cause.setdefault(origin.offset, [])
     if all(one.event != event for one in of_cause):
         of_cause.append(PublishedChange(record.offset, event))
+        if origin.step >= FIRST_ENDING_STEP:
+            changes.endings.add(record.offset)
     for target in targets_of(event):
         changes.first_causes.setdefault(target, origin.offset)
 

@@ -174,6 +174,7 @@ class _Comparison:
         self.first_causes = published.first_causes
         self.result = _Result(published.differences, published.stated)
         self._waiting = deque(sorted(published.by_cause.items()))
+        self._endings = published.endings
         self._settled_ms = settled_ms
         self._end = 0
         self._compared: Counter[tuple[str, str]] = Counter()
@@ -247,9 +248,10 @@ class _Comparison:
     ) -> list[tuple[str, UptimeEvent]]:
         """Notes the `published` events that are not `caused`; returns those that are caused only. It goes
         target by target, because the replay may be exact for only some targets of an event."""
+        ended = {name for offset, event in published if offset in self._endings for name in targets_of(event)}
         expected = {
             (target, _claim(event)): event
-            for event in caused
+            for event in (*caused, *replay.end_measuring(ended))
             for target in targets_of(event)
             if replay.is_exact(target)
         }

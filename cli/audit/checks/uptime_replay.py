@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from garant.events import Check, ProbeEvent, TargetDeclared, TargetsObserved
 from garant.time import HOUR, SECOND, Instant
 from services.sla.projections.states.quorum import QuorumPolicy
+from services.sla.projections.states.silence import end_measuring
 from services.sla.projections.states.uptime_projection import (
     MAX_CLOCK_AHEAD,
     MAX_LAG,
@@ -70,6 +71,12 @@ class UptimeReplay:
         if self._as_if_down and (not isinstance(event, TargetDeclared) or event.target in self._as_if_down):
             apply_probe_event(self._as_if_down, event, now)
         return apply_probe_event(self._states, event, now)
+
+    def end_measuring(self, targets: set[str]) -> Sequence[UptimeEvent]:
+        """Ends `targets` after the last record, as the service says it did, and returns the events. A false
+        ending hides nothing: the next result must take it back."""
+        end_measuring(self._as_if_down, targets)
+        return end_measuring(self._states, targets)
 
     def converge(self, events: Sequence[UptimeEvent], now: int) -> None:
         """Looks which of the targets have become exact that `events` of the last record have observed. So it

@@ -345,6 +345,11 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         """Has these partitions saved at the next turn, even if they have not changed."""
         self._to_save_again.update(numbers)
 
+    async def save_now(self, number: int) -> None:
+        """Saves a partition at once. The caller must hold `lock`. Raises MembershipLost."""
+        await self.check_membership()
+        await self._worker.save(self.partitions[number], self._stores[number])
+
     async def _save_if_due(self) -> None:
         if time.monotonic() - self._saved_at >= self._save_every_s:
             await self._save_changed()

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from faststream.kafka import KafkaBroker
 
-from garant.events import ProbeEvent
+from garant.events import Event, ProbeEvent
 from garant.events.codec import encode
 from garant.events.origin import Origin
 from services.sla.projections.states.uptime_projection import UptimeEvent
@@ -16,7 +16,7 @@ from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint
 from shared.topics import PROBE_RESULTS
-from shared.tracing.context import cause_of
+from shared.tracing.context import Cause, cause_of
 
 SOURCE = "/garant/sla/uptime"
 _MAX_WAITING = 1_000
@@ -42,16 +42,19 @@ class UptimePublisher:
 
     async def publish(self, record: KafkaRecord, cause: ProbeEvent, events: Sequence[UptimeEvent]) -> None:
         """Begins to publish the `events` that `cause`, the content of `record`, has led to."""
-        self.raise_failure()
         trace = tracing.record_probe_results(record, cause, cause_of(record, PROBE_RESULTS.name))
+        first = Origin(PROBE_RESULTS.name, record.partition, record.offset)
+        await self.publish_from(first, trace, record.timestamp, events)
+
+    async def publish_from(self, first: Origin, trace: Cause, at: int, events: Sequence[Event]) -> None:
+        """Begins to publish `events`, caused at `at` (ms), with origins whose steps count on from `first`."""
+        self.raise_failure()
         # Both topics have the same number of partitions and share the targets alike, so the order stays.
-        waiting = self._waiting.setdefault(record.partition, [])
-        for step, event in enumerate(events):
-            origin = Origin(PROBE_RESULTS.name, record.partition, record.offset, step)
+        waiting = self._waiting.setdefault(first.partition, [])
+        for step, event in enumerate(events, first.step):
+            origin = Origin(first.stream, first.partition, first.offset, step)
             waiting.append(
-                tracing.outgoing_event(
-                    event, encode(event), SOURCE, trace, origin, record.timestamp, self._spans
-                )
+                tracing.outgoing_event(event, encode(event), SOURCE, trace, origin, at, self._spans)
             )
             metrics.CHANGES.labels(type(event).__name__).inc()
         if self._appending is None or self._appending.done():

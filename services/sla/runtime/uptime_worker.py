@@ -2,6 +2,7 @@
 
 Events are acknowledged before the state is saved, and the state is saved before offsets are committed. After
 a crash the records since the last save are applied again, which publishes the same events once more.
+The ending of a silent target follows from no record, so it is saved first and published afterwards.
 """
 
 from __future__ import annotations
@@ -14,24 +15,36 @@ from functools import partial
 from typing import Any
 
 import structlog
+from aiokafka import TopicPartition
 from faststream.kafka import KafkaBroker
-from msgspec import Struct
+from msgspec import Struct, field
 
 from garant.events import ProbeEvent, ProbeResults, TargetStateChanged
+from garant.events.codec import decode_event, encode
+from garant.events.origin import Origin
 from services.sla.projections.states.probe_records import apply_probe_records
-from services.sla.projections.states.state_codec import STATE_VERSION, decode_states, encode_states
+from services.sla.projections.states.silence import FIRST_ENDING_STEP, SilenceWatch, end_measuring
+from services.sla.projections.states.state_codec import (
+    STATE_VERSION,
+    Endings,
+    decode_endings,
+    decode_states,
+    encode_states,
+)
 from services.sla.projections.states.uptime_projection import TargetState, UptimeEvent
 from services.sla.runtime import metrics
 from services.sla.runtime.fetching.record_runs import MAX_BYTES, RecordRun, RunReader
 from services.sla.runtime.partition_ownership import MembershipLost, PartitionOwnership
 from services.sla.runtime.state_store import StateStore
 from services.sla.runtime.uptime_publisher import UptimePublisher
+from shared.clock import wall_clock
 from shared.kafka.dead_letters import send_to_dead_letters
 from shared.kafka.ordered_producer import partition_of
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
+from shared.tracing.context import Cause, new_trace
 
 log = structlog.get_logger()
 
@@ -50,6 +63,8 @@ class UptimePartition(Struct):
     """Since when (ms) a target has the state that was published last."""
     position: int = -1
     """Offset of the last record applied, or of what transactions have left behind it."""
+    endings: Endings = field(default_factory=Endings)
+    watch: SilenceWatch = field(default_factory=SilenceWatch)
 
     def pass_holes(self, offset: int) -> None:
         """Notes that there is no record to apply up to `offset`."""
@@ -117,7 +132,8 @@ class UptimeWorker:
             return
         if known := bisect_right(run.offsets, partition.position):
             run = run.part(slice(known, None))
-        partition.position = run.offsets[-1]
+        await self._publish_endings(run.partition, partition)
+        partition.position, partition.endings.published = run.offsets[-1], 0
         applied = apply_probe_records(partition.states, run.values, run.timestamps)
         metrics.RESULTS.inc(applied.results)
         problems = [*applied.refused]
@@ -158,8 +174,9 @@ class UptimeWorker:
         stops.
         """
         partition = UptimePartition()
-        if (saved := await store.restore(decode_states)) is not None:
-            partition = UptimePartition(*saved, store.position)
+        if saved := await store.restore(lambda data: (decode_states(data), decode_endings(data))):
+            # Ending the targets that fell silent under an earlier release would restate closed months.
+            partition = UptimePartition(*saved[0], store.position, saved[1] or Endings(int(wall_clock())))
         failpoint("sla.uptime.restored")
         log.info(
             "uptime.restored", partition=number, targets=len(partition.states), position=partition.position
@@ -169,14 +186,38 @@ class UptimeWorker:
     async def save(self, partition: UptimePartition, store: StateStore) -> None:
         """Saves the states of a partition, which must not change meanwhile."""
         await self._publisher.flush()
-        data = encode_states(partition.states, partition.changed_at)
+        data = encode_states(partition.states, partition.changed_at, partition.endings)
         pieces = await store.write_compressed(self._broker, data)
         failpoint("sla.uptime.pieces-saved")
         await store.write_manifest(self._broker, pieces, partition.position)
 
     async def work_between_batches(self) -> None:
-        """Raises what has kept events from being published."""
+        """Ends the measuring of silent targets. Raises what has kept events from being published."""
         self._publisher.raise_failure()
+        for number, partition in self.partitions.items():
+            if events := end_measuring(partition.states, self._find_silent(number, partition)):
+                partition.note_changes(events)
+                partition.endings.unpublished += map(encode, events)
+                await self.ownership.save_now(number)
+            await self._publish_endings(number, partition)
+
+    def _find_silent(self, number: int, partition: UptimePartition) -> list[str]:
+        consumer, states = self.ownership.subscriber.consumer, partition.states
+        place = TopicPartition(self._settings.topic(PROBE_RESULTS), number)
+        if place not in consumer.assignment() or (now := consumer.last_poll_timestamp(place)) is None:
+            return []
+        silent = partition.watch.find_silent(states, partition.position, consumer.highwater(place), now)
+        return [target for target in silent if states[target].newest_slot >= partition.endings.since]
+
+    async def _publish_endings(self, number: int, partition: UptimePartition) -> None:
+        endings = partition.endings
+        if events := [decode_event(data) for data in endings.unpublished]:
+            step = FIRST_ENDING_STEP + endings.published
+            first = Origin(PROBE_RESULTS.name, number, partition.position, step)
+            trace = Cause(new_trace(first, endings.unpublished[0]), has_span=False)
+            endings.published, endings.unpublished = endings.published + len(events), []
+            self.ownership.save_again([number])
+            await self._publisher.publish_from(first, trace, wall_clock(), events)
 
     async def suspend(self) -> None:
         """Returns once all events are acknowledged."""

@@ -62,7 +62,7 @@ def find_recent_outages(
     ]
     for target, history in changed:
         line = history.timeline
-        if _is_done(line, target, checkpoints) or _is_removed(state, target, line.changed_at[-1]):
+        if _is_done(line, target, checkpoints) or _is_removed(state, target, line):
             yield None
         elif outages := _outages_since(line, state.terms, since, now):
             failure = history.last_failure
@@ -74,7 +74,9 @@ def find_recent_outages(
             yield TargetOutages(target, name_of_target(state, target) or target, outages, failed, windows)
 
 
-def _is_removed(state: ProjectionState, target: str, changed_at: int) -> bool:
+def _is_removed(state: ProjectionState, target: str, line: Timeline) -> bool:
+    # The removal itself makes the target unmeasured, from the next slot on.
+    changed_at = line.changed_at[-2:][0] if line.states[-1] == "unmeasured" else line.changed_at[-1]
     return target not in state.configured and state.removed.get(target, 0) > changed_at
 
 

@@ -20,6 +20,7 @@ from tests.oracle.clock import HOUR, parse, show
 from tests.oracle.target_states import state_changes
 
 Event = dict[str, Any]
+FIRST_ENDING_STEP = 100_000_000
 
 
 @dataclass
@@ -34,6 +35,8 @@ class Timeline:
     """That of the first slot, which may be published or not."""
     missing: list[str] = field(default_factory=list)
     """The origins of events that are missing before others of the same result."""
+    ends_at: int | None = None
+    """The slot after the last. After some silence, the service publishes that it is unmeasured."""
 
     def state_at(self, instant: int) -> str:
         edges = sorted(self.states)
@@ -84,7 +87,8 @@ def _read_timelines(dump: Dump) -> dict[tuple[int, str], Timeline]:
         if origin is None or not origin[0].startswith("probe.results/"):
             continue
         stream, (offset, step) = origin
-        steps[stream, offset].add(step)
+        if step < FIRST_ENDING_STEP:
+            steps[stream, offset].add(step)
         about.setdefault((stream, offset), record)
         if (offset, step) <= highest.get(stream, (-1, -1)):
             continue
@@ -109,6 +113,8 @@ def _targets_of(record: Record) -> list[tuple[int, str]]:
 
 def _compare(target: str, expected: Timeline, published: Timeline, report: Report) -> None:
     differed, errors_before = False, len(report.errors)
+    if expected.ends_at is not None and expected.ends_at in published.states:
+        expected.states[expected.ends_at] = "unmeasured"
     for at in sorted({*expected.states, *published.states}):
         differs = expected.state_at(at) != published.state_at(at)
         if differs and not differed:
@@ -146,6 +152,7 @@ def expected_timeline(events: Iterable[Event]) -> Timeline:
     verdicts = _verdicts(declaration, votes, slots)
     timeline = Timeline({}, set(), slots[0] // HOUR * HOUR if slots else None)
     timeline.states = dict(state_changes(declaration, verdicts))
+    timeline.ends_at = slots[-1] + declaration["interval_s"] * 1_000 if slots else None
     for before, slot in pairwise(slots):
         if before < slot // HOUR * HOUR:
             timeline.hours.add(slot // HOUR * HOUR)

@@ -14,6 +14,7 @@ from garant.events.codec import Undecodable, decode_probe_event
 from garant.events.origin import Origin, parse_origin
 from garant.time import DAY, Instant
 from services.sla.checkpoints.credit_revisions import JournalledEvent
+from services.sla.projections.states.silence import FIRST_ENDING_STEP
 from services.sla.projections.states.uptime_projection import MAX_CLOCK_AHEAD
 from services.sla.runtime.fetching.range_reader import RangeReader, open_range_reader
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
@@ -170,12 +171,14 @@ def _evidence(change: JournalledEvent, results: Sequence[ProbeResult]) -> Confir
     in_order = [by_slot[key] for key in sorted(by_slot)]
     counts = Counter((result.check, result.location, result.outcome) for result in in_order)
     note = None
-    if probe_origin(change) is None:
+    assert isinstance(change.event, TargetStateChanged)  # noqa: S101 - see `_slots`
+    if (origin := probe_origin(change)) is None:
         note = "published by a person or another program, not computed from probe results"
+    elif origin.step >= FIRST_ENDING_STEP and change.event.state == "unmeasured" and not in_order:
+        note = "the probe results stopped here: the target was removed, or its locations fell silent"
     elif not in_order:
         days = (PROBE_RESULTS.kept_ms or 0) // DAY
         note = f"Kafka keeps probe results for {days} days; read older ones from the archive with --archive"
-    assert isinstance(change.event, TargetStateChanged)  # noqa: S101 - as above
     return ConfirmedChange(
         target,
         change.event.state,

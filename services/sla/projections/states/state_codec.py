@@ -3,7 +3,7 @@
 The format is plain msgpack: first the quorum policies, then each distinct `TargetState` with the number of
 its policy, then the targets with the number of their state. A set of voters is an integer, or bytes if the
 target has more than 64 voters, because msgpack has no larger integers. Increase `STATE_VERSION` after any
-change to a saved struct, even to the order of its fields.
+change to a saved struct, even to the order of its fields, except for a new last field with a default.
 """
 
 from __future__ import annotations
@@ -23,6 +23,17 @@ from services.sla.projections.states.target_state import Numbers, TargetState
 STATE_VERSION: Final = 2
 
 
+class Endings(Struct, array_like=True):
+    """What a partition remembers about ending the measuring of silent targets."""
+
+    since: int = 0
+    """Targets without a slot since this instant (ms) are not ended."""
+    published: int = 0
+    """How many events of endings were published since the last record."""
+    unpublished: list[bytes] = []
+    """The encoded events that the states already reflect, and that are still to be published."""
+
+
 class _SavedStates(Struct, array_like=True):
     policies: list[tuple[int, int, int, tuple[str, ...], tuple[str, ...]]]
     states: Raw
@@ -31,12 +42,15 @@ class _SavedStates(Struct, array_like=True):
     """For each of `targets`, the index of its state in `states`."""
     changed_at: list[int]
     """For each of `targets`, when its last published state began (ms); 0 if no state was published."""
+    endings: Endings | None = None
 
 
 _decoder = msgspec.msgpack.Decoder(_SavedStates)
 
 
-def encode_states(states: dict[str, TargetState], changed_at: dict[str, int]) -> bytes:
+def encode_states(
+    states: dict[str, TargetState], changed_at: dict[str, int], endings: Endings | None = None
+) -> bytes:
     """Encodes each target's state, and `changed_at`: when the target's last published state began (ms).
 
     As a side effect, equal states in `states` are merged into one object. Targets stop sharing a state when
@@ -69,6 +83,7 @@ def encode_states(states: dict[str, TargetState], changed_at: dict[str, int]) ->
         targets,
         [numbers[same_as[state]] for state in in_order],
         [changed_at.get(target, 0) for target in targets],
+        endings,
     )
     return msgspec.msgpack.encode(saved)
 
@@ -88,6 +103,11 @@ def decode_states(data: bytes) -> tuple[dict[str, TargetState], dict[str, int]]:
         {target: states[number] for target, number in zip(targets, saved.state_of, strict=True)},
         {target: at for target, at in zip(targets, saved.changed_at, strict=True) if at},
     )
+
+
+def decode_endings(data: bytes) -> Endings | None:
+    """Returns a snapshot's `endings`; None up to release 0.4.0. Raises msgspec.DecodeError."""
+    return _decoder.decode(data).endings
 
 
 def _convert_sets(state: TargetState, convert: Callable[[Any], Any]) -> TargetState:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.events import MAX_EVIDENCE, Evidence, State
 from garant.time import HOUR, Instant
@@ -68,6 +69,12 @@ class TargetStatus(Struct, array_like=True, gc=False):
             return "unmeasured"
         return self.confirmed
 
+    @property
+    def ended_at(self) -> int | None:
+        """When the measuring ended (ms), if no slot has been decided since `end_status`."""
+        since = self.unmeasured_since
+        return since if since is not None and since > self.last_decided_slot else None
+
 
 class StateChange(Struct, frozen=True, gc=False):
     """A `TargetStateChanged` without its target."""
@@ -115,6 +122,10 @@ def apply_slot(
         status.last_decided_slot = slot  # nearly every slot: the target is as it was
         return
 
+    if (ended_at := status.ended_at) is not None:
+        if slot < ended_at:  # the ending has published this time, and would override a change in it
+            return
+        _resume(status, ended_at, slot, state, effects.changes)
     if status.last_decided_slot == BEGINNING_OF_TIME:
         status.next_hour = -(-slot // HOUR) * HOUR
     else:
@@ -131,6 +142,26 @@ def apply_slot(
         hour = slot // HOUR * HOUR
         status.next_hour = hour + HOUR
         effects.hours.append(hour)
+
+
+def end_status(status: TargetStatus, changes: list[StateChange]) -> None:
+    """Makes a target unmeasured from its first absent slot on, without waiting for a later slot. Ending it
+    twice repeats the change, as a service does that has lost its snapshot."""
+    if status.state != "unmeasured" or status.ended_at is not None:
+        status.missing_since = status.unmeasured_since = at = status.last_decided_slot + status.interval
+        changes.append(_changed(at, "unmeasured", at, ()))
+
+
+def _resume(status: TargetStatus, ended_at: int, slot: int, state: State, changes: list[StateChange]) -> None:
+    """Publishes the state at `ended_at` again, now that the next `slot` is known. If the results were only
+    delayed and leave no gap, this takes the ending back."""
+    if slot <= ended_at + status.interval:
+        status.missing_since = status.unmeasured_since = None
+        if slot == ended_at and state == "unmeasured":
+            return  # the slot publishes its own change
+        if (run := status.run) is not None:  # once confirmed, its state must override this change, too
+            status.run = replace(run, pauses=(*run.pauses, Pause(ended_at, ended_at, ())))
+    changes.append(_changed(ended_at, status.state, slot, ()))
 
 
 def _notice_absence(

@@ -45,6 +45,7 @@ from services.sla.projections.states.state_confirmation import (
     Effects,
     TargetStatus,
     apply_slot,
+    end_status,
 )
 
 if TYPE_CHECKING:
@@ -104,6 +105,11 @@ class TargetState(Struct, array_like=True, gc=False, eq=False):
     def last_report_at(self) -> int:
         """When the last record with results of any location was recorded (ms)."""
         return max(self.times[self.policy.size : _GRACE_UNTIL])
+
+    @property
+    def newest_slot(self) -> int:
+        """The latest slot (ms) that has votes, whether it is decided or not."""
+        return self.undecided[-1].slot if self.undecided else self.status.last_decided_slot
 
     @property
     def grace_until(self) -> int:
@@ -328,6 +334,30 @@ def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
             effects,
         )
         _update_awaited(draft)
+
+
+def longest_silence(state: TargetState) -> int | None:
+    """How long (ms) all voters may be silent before `end_target` is due; None if there is nothing to end."""
+    patience = _patience(state.policy.interval)
+    if len(state.undecided or ()) > 1:
+        return max(patience, min(state.grace_until - state.last_report_at, MAX_LAG))
+    return None if state.status.state == "unmeasured" else patience
+
+
+def end_target(before: TargetState) -> Step:
+    """Decides the waiting slots with the votes that they have, and makes the target unmeasured after them.
+
+    The newest waiting slot stays undecided: agents that were cut off in the middle of it have stored its
+    other votes. Without effects the state stays as it is, because a replay would not learn of the change.
+    """
+    draft, effects = replace(_draft_of(before), status=replace(before.status)), Effects()
+    if draft.undecided is not None and len(draft.undecided) > 1:
+        newest = draft.undecided.pop()
+        _decide_slots(draft, -BEGINNING_OF_TIME, effects)
+        draft.undecided = [newest]
+        _update_awaited(draft)
+    end_status(draft.status, effects.changes)
+    return Step(draft if effects.changes or effects.hours else before, effects)
 
 
 @lru_cache(maxsize=4_096)
