@@ -7,12 +7,15 @@ from collections.abc import Callable
 from sqlalchemy import Engine
 
 from garant.client.conditions import ConditionCase
+from garant.money import format_amount
 from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import read_summaries
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.store import count_to_deduct
+from shared.calendar import local_date
 from shared.conditions.declarations import Finding
 from shared.database import Clock, read_transaction
 
@@ -36,6 +39,9 @@ def find_conditions(
             found.append(("invoicing_paused", ConditionCase()))
         if imported := read_summaries(connection, rules, clock()).imported.invoices:
             found.append(("imported_invoices", ConditionCase(value=imported)))
+        for credit, amount in list_wrongly_lapsed(connection, rules, local_date(clock(), rules.zone)):
+            owed = f"{credit.currency} {format_amount(amount)}"
+            found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
         if rules.credits_only and connector is None:
             credits, newest = count_to_deduct(connection)
             if credits:  # staff are told again whenever another credit joins them

@@ -23,6 +23,7 @@ from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.search import find_credits, read_credit, read_last_revisions
+from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import list_names
@@ -169,6 +170,7 @@ def _read_record(connection: Connection, account: str, credit: str, today: date)
     claim = next((one for one in recorded if one.credit == credit and one.accepted), None)
     shown = _find_own_documents(connection, account, {one.invoice for one in entries if one.invoice})
     return _credit_fields(balance, today) | {
+        "owed": read_owed(connection, balance),
         "entries": [one if one.invoice in shown else replace(one, invoice=None) for one in entries],
         "claimed_on": None if claim is None else claim.asked_on,
         "claimed_at": None if claim is None else claim.recorded_at,

@@ -464,7 +464,7 @@ def test_a_forfeited_credit_gets_no_credit_note_and_its_item_is_removed(vendor, 
     account.pay(account.issue_invoice("ST-1"))
     vendor.grant("20.00", at_end="forfeited")
     vendor.run()
-    vendor.leave()
+    vendor.billing.cancel("2026-01-01", "sub_1")
     vendor.run(7 * DAY)
     assert len(account.stored["invoiceitems"]) == 1
     write_off_credits(
@@ -472,6 +472,13 @@ def test_a_forfeited_credit_gets_no_credit_note_and_its_item_is_removed(vendor, 
     )
     assert vendor.run() is None
     assert (vendor.open(), vendor.notes(), account.stored["invoiceitems"]) == ("0.00", [], {})
+
+
+def test_a_forfeiting_credit_that_missed_the_last_invoice_gets_a_credit_note(vendor, account):
+    account.pay(account.issue_invoice("ST-1"))
+    vendor.grant("20.00", at_end="forfeited")
+    vendor.leave()
+    assert ("pay out CHF 20.00" in vendor.run(), vendor.notes()) == (True, [20_00])
 
 
 def test_a_payout_from_before_a_credit_note_is_not_taken_for_its_money(vendor, account):

@@ -175,6 +175,11 @@ class LinkResponse(Answer):
 
 
 class CreditRecordResponse(BookedCreditResponse):
+    owed: MoneyText = Field(
+        default="0.00",
+        description="The unpaid part of a credit that `forfeits` which does not lapse, because an invoice "
+        "had room for it. It is 0 while the subscription has no end",
+    )
     entries: list[LedgerEntryResponse]
     releases: list[ReleaseResponse]
     claims: list[ClaimResponse] = Field(default_factory=list)

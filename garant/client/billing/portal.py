@@ -89,6 +89,11 @@ class OwnEntry(Answer):
 
 
 class OwnCreditRecord(OwnCredit):
+    owed: MoneyText = Field(
+        default="0.00",
+        description="The unpaid part of a credit that `forfeits` which does not lapse, because an invoice "
+        "had room for it. It is 0 while the subscription has no end",
+    )
     entries: list[OwnEntry]
     claimed_on: date | None
     claimed_at: TimeText | None = Field(description="When the claim was recorded")

@@ -132,12 +132,20 @@ class CreditBalance(Struct, frozen=True):
     released it."""
     conditions: tuple[_Conditions, ...] = ()
     """The conditions of each revision whose total was not zero, in the order of the revisions."""
+    owed: Amount = Amount(0)
+    """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it. Only
+    `read_with_owed` fills it in."""
 
     @property
     def open(self) -> Amount:
         """The amount that is still to be settled. The next invoice deducts a positive amount. A negative
         amount means that the customer got too much, which is to be taken back."""
         return Amount(self.granted - self.used - self.settled - self.written_off - self.claimable)
+
+    @property
+    def open_at_end(self) -> Amount:
+        """The part of the open amount that outlasts the subscription."""
+        return min(self.open, self.owed) if self.forfeits else self.open
 
     @property
     def is_unclaimed(self) -> bool:
@@ -300,8 +308,8 @@ def find_unsettled(
 
     `account` is None for a subscription that was never started. `ended` is whether all of the subscription's
     billing periods are invoiced. A negative credit is returned only as far as the subscription's other open
-    credits do not cover it. Credits that are forfeited at the subscription's end are not returned as left
-    over.
+    credits do not cover it. A credit that is forfeited at the subscription's end is left over only as far as
+    it is `owed`.
     """
     unsettled: list[UnsettledCredit] = []
     deductible: list[CreditBalance] = []
@@ -323,7 +331,7 @@ def find_unsettled(
         below_zero = [balance for balance in deductible if balance.open < 0]
         return unsettled + _spread(below_zero, net, "cannot-be-taken-back")
     if net > 0 and ended:
-        above_zero = [balance for balance in deductible if balance.open > 0 and not balance.forfeits]
+        above_zero = [balance for balance in deductible if balance.open_at_end > 0]
         return unsettled + _spread(above_zero, net, "subscription-ended")
     return unsettled
 
@@ -346,7 +354,7 @@ def _spread(balances: Sequence[CreditBalance], net: int, reason: UnsettledReason
     left = abs(net)
     parts: list[UnsettledCredit] = []
     for balance in reversed(balances):
-        part = min(abs(balance.open), left)
+        part = min(abs(balance.open_at_end), left)
         if part:
             parts.append(_unsettled(balance, reason, sign * part))
             left -= part

@@ -97,8 +97,12 @@ class InvoiceDraft(Struct, frozen=True):
     held: Amount = Amount(0)
     """The credit that is on hold, which this invoice therefore cannot deduct."""
     forfeited: Amount = Amount(0)
-    """The credit that is left after a final invoice and will be written off. It is not included in
+    """The credit that is left after the last invoice and will be written off. It is not included in
     `carried_over`."""
+    held_forfeited: Amount = Amount(0)
+    """The part of `held` that will be written off even if staff release it."""
+    is_last: bool = False
+    """Whether the subscription ends before another billing period begins."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from math import inf
 
 from msgspec import structs
 from sqlalchemy import Connection
 
 from garant.money import Amount
-from services.billing.credits.balances import CreditBalance, compute_balances, is_deductible
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances, is_deductible
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.write_offs.amounts import InvoiceRoom
+from services.billing.credits.write_offs.owed import CHARGES, read_with_owed
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.store import Parties, find_parties
 from services.billing.customers.vat import VatRate
@@ -50,7 +53,7 @@ def preview_for_parties(
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
     promised = (one for one in balances if one.review != "unpromised")  # the invoice names what is held
-    held = [one.open for one in promised if one.held and (one.account, one.currency) == subscription.payer]
+    held = [one for one in promised if one.held and (one.account, one.currency) == subscription.payer]
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
     charged: Sequence[VatRate] = ()
     if isinstance(parties, Parties):
@@ -67,7 +70,34 @@ def preview_for_parties(
         is_last = not subscription.runs_on(term[1])  # what the last invoice leaves out may be forfeited
         credits = [one for one in credits if one.credit not in changed or (one.forfeits and is_last)]
     draft = draft_for_parties(subscription, term, fee, parties, rules, credits, changes, charged)
-    return structs.replace(draft, held=Amount(sum(held)))
+    draft = structs.replace(draft, held=Amount(sum(credit.open for credit in held)))
+    if subscription.runs_on(term[1]):
+        return draft
+    lapsing = _find_lapsing(connection, subscription, entries, draft)
+    forfeited = Amount(sum(lapsing[credit.credit] for credit in credits))
+    return structs.replace(
+        draft,
+        is_last=True,
+        carried_over=Amount(draft.carried_over + draft.forfeited - forfeited),
+        forfeited=forfeited,
+        held_forfeited=Amount(sum(min(lapsing[credit.credit], credit.open) for credit in held)),
+    )
+
+
+def _find_lapsing(
+    connection: Connection, subscription: Subscription, entries: Sequence[LedgerEntry], last: InvoiceDraft
+) -> dict[str, int]:
+    """Returns how much of each credit lapses once the subscription's `last` invoice is issued."""
+    of_credit = {entry.credit: entry for entry in entries}
+    deductions = [
+        structs.replace(of_credit[line.credit], kind="deduction", amount=line.amount)
+        for line in last.lines
+        if line.credit
+    ]
+    ledger = [entry for entry in entries if entry.kind != "write-off"] + deductions
+    room = InvoiceRoom(inf, sum(line.amount for line in last.lines if line.kind in CHARGES))
+    balances = read_with_owed(connection, subscription, ledger, {last.term_start: room})
+    return {balance.credit: balance.open - balance.open_at_end for balance in balances}
 
 
 def draft_for_parties(

@@ -18,6 +18,7 @@ from services.billing.credits.balances import (
 )
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.sums import HELD_CREDITS, list_open_credits, read_ledgers
+from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.import_holds import read_holds
 from services.billing.invoices.price_settlement import price_credit, read_changes_of_all, read_price_changes
@@ -65,7 +66,7 @@ def list_unsettled(
         after_end = list_invoices_after_end(connection, declared)
         for id in some_ids:
             credits = _unsettled_credits(
-                declared.get(id), ledgers[id], id in ended, changes.get(id, []), credits_only
+                connection, declared.get(id), ledgers[id], id in ended, changes.get(id, []), credits_only
             )
             if credits or after_end[id]:
                 yield Unsettled(id, credits, after_end[id])
@@ -116,19 +117,20 @@ def read_unsettled(connection: Connection, subscription: Subscription) -> list[U
     ledger = read_entries(connection, subscription.id)
     ended = bool(_find_ended(connection, {subscription.id: subscription}, credits_only=False))
     changes = read_price_changes(connection, subscription, ledger) if ended else []
-    return _unsettled_credits(subscription, ledger, ended, changes)
+    return _unsettled_credits(connection, subscription, ledger, ended, changes)
 
 
 def _unsettled_credits(
+    connection: Connection,
     subscription: Subscription | None,
     ledger: list[LedgerEntry],
     ended: bool,
     changes: list[PriceChange],
     credits_only: bool = False,
 ) -> list[UnsettledCredit]:
-    balances = compute_balances(ledger)
     if subscription is None:
-        return find_unsettled(balances, account=None, currency=None, ended=False)
+        return find_unsettled(compute_balances(ledger), account=None, currency=None, ended=False)
+    balances = read_with_owed(connection, subscription, ledger) if ended else compute_balances(ledger)
     prices = []
     if credits_only:
         # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.

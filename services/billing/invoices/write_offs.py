@@ -3,22 +3,32 @@ can deduct them. The write-off is reversed if the subscription gets another invo
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date, timedelta
 
 import structlog
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, select
 
 from garant.events import SubscriptionCancelled
-from garant.money import format_amount
-from services.billing.credits.balances import compute_balances
+from garant.money import Amount, format_amount
+from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.sums import read_ledgers
 from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
-from services.billing.credits.write_offs.entries import book_write_offs
+from services.billing.credits.write_offs.entries import OLD_NOTE, book_write_offs
+from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.unsettled import find_fully_invoiced
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
-from services.billing.tables import Among, credit_conditions, is_among, ledger_entries, subscription_events
+from services.billing.tables import (
+    Among,
+    credit_conditions,
+    is_among,
+    ledger_entries,
+    subscription_events,
+    write_offs,
+)
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
 
@@ -60,14 +70,59 @@ def write_off_credits(
             log.info("billing.credit.written-off", credit=balance.credit, amount=format_amount(amount))
 
 
+def list_wrongly_lapsed(
+    connection: Connection, rules: InvoicingRules, today: date
+) -> Iterator[tuple[CreditBalance, int]]:
+    """Yields the credits that an earlier release wrote off although they are owed, each with the amount
+    that staff should pay out."""
+    c = ledger_entries.c
+    old = select(c.subscription).where(c.sequence.in_(select(write_offs.c.entry)), c.note == OLD_NOTE)
+    ids = sorted(connection.scalars(old.distinct()))
+    for balances, entries, is_over in _read_credits(connection, ids, rules, today):
+        missing = sum(amount for _, amount in _plan_keeping_old(balances, entries, is_over))
+        missing -= sum(amount for _, amount in plan_write_offs(balances, is_over=is_over))
+        for balance in sorted(balances, key=lambda balance: balance.open):
+            if not balance.held and (amount := min(balance.owed, missing)) > 0:
+                missing -= amount
+                yield balance, amount
+
+
+def _plan_keeping_old(
+    balances: Sequence[CreditBalance], entries: Sequence[LedgerEntry], is_over: bool
+) -> Iterator[WriteOff]:
+    """Like `plan_write_offs`, but an earlier release's write-off is not reversed for being owed. That would
+    send a credit note to a customer who left long ago, and whom the vendor may have paid in another way."""
+    old = Counter[str]()
+    for entry in entries:
+        if entry.kind == "write-off" and (entry.note == OLD_NOTE or entry.amount > 0):
+            old[entry.credit] = max(old[entry.credit] - entry.amount, 0)
+    changes, if_nothing_owed = (
+        Counter({balance.credit: amount for balance, amount in plan_write_offs(credits, is_over=is_over)})
+        for credits in (balances, [replace(balance, owed=Amount(0)) for balance in balances])
+    )
+    for balance in balances:
+        lowest = min(if_nothing_owed[balance.credit], old[balance.credit] - balance.written_off)
+        if amount := max(changes[balance.credit], lowest):
+            yield balance, amount
+
+
 def _plan(
     connection: Connection, ids: Sequence[str], rules: InvoicingRules, today: date
 ) -> Iterator[WriteOff]:
+    for balances, entries, is_over in _read_credits(connection, ids, rules, today):
+        yield from _plan_keeping_old(balances, entries, is_over)
+
+
+def _read_credits(
+    connection: Connection, ids: Sequence[str], rules: InvoicingRules, today: date
+) -> Iterator[tuple[list[CreditBalance], list[LedgerEntry], bool]]:
+    """Yields each subscription's balances, its ledger, and whether it gets no further invoice."""
     # Nobody tells us when another system has issued its last invoice, so that gets as long as ours does.
     ended_by = today - timedelta(days=rules.final_invoice_after_days) if rules.credits_only else today
     for page in read_subscription_pages(connection, ids):
         ended = {id: one for id, one in page.items() if one.ends_on is not None and one.ends_on <= ended_by}
         over = set(ended) if rules.credits_only else find_fully_invoiced(connection, ended)
         for id, entries in read_ledgers(connection, list(page)).items():
-            own = [one for one in compute_balances(entries) if (one.account, one.currency) == page[id].payer]
-            yield from plan_write_offs(own, is_over=id in over)
+            balances = read_with_owed(connection, page[id], entries)
+            own = [one for one in balances if (one.account, one.currency) == page[id].payer]
+            yield own, entries, id in over

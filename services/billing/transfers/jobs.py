@@ -27,6 +27,7 @@ from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.credits.search import read_credit, read_last_revisions
 from services.billing.credits.sums import read_ledgers
+from services.billing.credits.write_offs.owed import read_owed
 from services.billing.invoices.documents.document import describe_credit, invoice_locale
 from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.settlements import settle_credit
@@ -354,8 +355,10 @@ def _transfer_credit(
 
 
 def _forfeits(engine: Engine, line: CreditLine) -> bool:
+    """Whether a part of the line lapses. What is owed gets its credit note once that part is written off."""
     with read_transaction(engine) as connection:
-        return read_credit(connection, line.credit)[0].forfeits
+        balance, _ = read_credit(connection, line.credit)
+        return balance.forfeits and line.amount > read_owed(connection, balance)
 
 
 def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:

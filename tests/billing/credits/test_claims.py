@@ -377,7 +377,7 @@ def test_the_program_in_the_guide_deducts_what_the_command_has_claimed(billing, 
     assert program.lines == {}
     assert [one["claim_until"] for one in garant_json("credit", "claimable")] == ["2026-01-15"]
     assert "expired after 2025-12-30" in garant("credit", "list", "S-1")
-    assert "(open: 10.00)\nWhat no invoice deducts" in garant(
+    assert "(open: 10.00)\nWhat no invoice could have deducted" in garant(
         "credit", "claim", "S-1/uptime/2025-11", "--key", "1"
     )
     assert "noted" in garant(

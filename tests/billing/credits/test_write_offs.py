@@ -17,7 +17,7 @@ from garant.choices import CreditStatus
 from garant.errors import InvalidRequest
 from garant.events import CreditSettled
 from garant.money import format_amount, parse_amount
-from garant.time import DAY
+from garant.time import DAY, parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
@@ -45,10 +45,18 @@ def write_off(billing, rules=RULES):
     return [format_amount(-one.amount) for one in entries if one.kind == "write-off"]
 
 
+def issue_on(billing, day, rules=RULES):
+    """Issues the invoices through `day` at 06:00 UTC on that day, and puts the clock back."""
+    now, billing.clock.now = billing.clock.now, parse_instant(f"{day}T06:00:00Z")
+    issued = billing.issue(day, rules)
+    billing.clock.now = now
+    return issued
+
+
 def end_with(billing, amount, rules=RULES):
     billing.start()
     billing.cancel("2026-01-01")
-    billing.issue("2025-01-01", rules)
+    issue_on(billing, "2025-01-01", rules)
     billing.book(credit(amount, **LOST))
 
 
@@ -70,7 +78,7 @@ def test_what_is_left_is_written_off_and_the_rest_goes_on_a_credit_note(billing,
 def test_nothing_is_written_off_before_the_end_or_the_last_invoice(billing):
     billing.start(starts_on="2025-01-20")
     billing.cancel("2026-01-20")
-    billing.issue("2026-01-15")
+    issue_on(billing, "2025-01-20")
     billing.book(credit("1300.00", **LOST))
     assert (write_off(billing), billing.unsettled()) == ([], [])
     billing.cancel("2026-01-21")
@@ -84,7 +92,7 @@ def test_a_final_invoice_uses_forfeited_credit_first_and_says_what_lapses(billin
     rules = rules_with_seller(tmp_path)
     move_to(billing, "CH", language="en")
     billing.start()
-    billing.issue("2025-01-01", rules)
+    issue_on(billing, "2025-01-01", rules)
     billing.book(credit("5.00", period="2025-10"))
     billing.book(credit("130.00", **LOST))
     billing.change_price("2025-01-01", "1300.00")
@@ -146,7 +154,7 @@ def test_another_system_keeps_its_line_for_some_days_and_gets_no_credit_note(
     spreadsheet,  # noqa: F811
     is_deducted,
 ):
-    billing.start()
+    billing.start(starts_on="2025-01-15")
     billing.book(credit("30.00", **LOST))
     transfer(billing, spreadsheet.connector)
     billing.cancel("2026-01-15")
@@ -167,7 +175,7 @@ def test_another_system_keeps_its_line_for_some_days_and_gets_no_credit_note(
 
 @pytest.mark.parametrize("answer", [ACCEPTED, UNAVAILABLE], ids=["accepted", "lost"])
 async def test_a_webhook_is_told_to_remove_its_line_and_never_to_pay_out(billing, webhook, answer):  # noqa: F811
-    billing.start(language="en")
+    billing.start(language="en", starts_on="2025-01-15")
     billing.book(credit("30.00", period="2025-Q3", **LOST))
     await webhook.transfer(answer)
     billing.cancel("2026-01-15")
@@ -237,7 +245,7 @@ def test_in_any_history_the_books_agree_with_the_lists_and_the_events(billing):
                 with suppress(InvalidRequest):  # it is late, or not needed
                     billing.claim(f"{id}/uptime/{period}", f"C-{step}")
             else:
-                billing.issue("2026-01-15")
+                issue_on(billing, "2025-11-01")
             write_off_credits(billing.engine, [id] * chance.randrange(2), RULES, billing.clock)
             balances = compute_balances(billing.read(read_entries, id))
             usable = [one for one in balances if not one.held]

@@ -371,3 +371,14 @@ async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post):
 
     assert "Subscription: Longhorn Amount" in text
     assert "VAT" not in text
+
+
+@pytest.mark.parametrize(
+    ("ends_on", "outcome"), [("2027-12-01", "or refunded"), ("2026-12-01", "rest lapses")]
+)
+async def test_a_leaver_is_told_whether_a_forfeiting_credit_lapses(post, ends_on, outcome):
+    post.switch(credits=True)
+    post.close_november()
+    post.billing.cancel(ends_on)
+    post.billing.book(credit("5.00", period="2026-11", rule="none", at_end="forfeited"))
+    assert outcome in await post.text()

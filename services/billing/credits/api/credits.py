@@ -24,6 +24,7 @@ from services.billing.credits.search import (
     read_credit,
     read_last_revisions,
 )
+from services.billing.credits.write_offs.owed import read_owed
 from services.billing.transfers.api import transfer_routes
 from services.billing.transfers.store import read_problem, read_references
 from shared.calendar import local_date
@@ -106,6 +107,7 @@ def _record(
     held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
     return {
         **_credit_fields(balance, read_references(connection, [balance.subscription]), quiet, today),
+        "owed": read_owed(connection, balance),
         "entries": entries,
         "releases": list_releases(connection, balance.subscription, credit),
         "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],

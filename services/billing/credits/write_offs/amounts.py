@@ -3,18 +3,68 @@ database."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+from math import inf
+from typing import NamedTuple
 
-from services.billing.credits.balances import CreditBalance, is_deductible
+from msgspec.structs import replace
+
+from garant.money import Amount
+from services.billing.credits.balances import OFFSET_NOTE, CreditBalance, LedgerEntry, is_deductible
 
 WriteOff = tuple[CreditBalance, int]
 """A credit, and the change of its written-off amount in hundredths. A negative change reverses a
 write-off."""
 
 
+class InvoiceRoom(NamedTuple):
+    """When an invoice was issued (ms), and what it charged before credits and VAT (hundredths)."""
+
+    at: float
+    amount: int
+
+
+def add_owed(
+    balances: Sequence[CreditBalance],
+    entries: Iterable[LedgerEntry],
+    due_at: Mapping[str, int],
+    invoices: Iterable[InvoiceRoom],
+) -> list[CreditBalance]:
+    """Returns one subscription's balances with `owed`: what its invoices would have deducted of each
+    forfeiting credit, had the credit been usable from `due_at` (ms) on, and the customer has not got.
+
+    The reason for the delay does not matter. Credits that do not forfeit take no room, because an invoice
+    deducts them last.
+    """
+    rooms = sorted(invoices)
+
+    def take_room(credit: str, wanted: int, until: float = inf) -> Amount:
+        taken = 0
+        for index, (at, room) in enumerate(rooms):
+            if due_at[credit] <= at <= until and (part := min(room, wanted - taken)) > 0:
+                rooms[index], taken = InvoiceRoom(at, room - part), taken + part
+        return Amount(taken)
+
+    credits = [balance for balance in balances if balance.credit in due_at]
+    received: dict[str, int] = {credit.credit: credit.used + credit.settled for credit in credits}
+    for entry in entries:
+        is_payout = entry.kind == "settlement" and entry.document is None and entry.note != OFFSET_NOTE
+        if is_payout and entry.credit in due_at:  # no later invoice would have deducted what was paid out
+            take_room(entry.credit, -entry.amount, until=entry.booked_at)
+            received[entry.credit] += entry.amount
+    for id, amount in received.items():
+        take_room(id, amount)
+    owed = {
+        credit.credit: take_room(credit.credit, credit.open + credit.written_off)
+        for credit in sorted(credits, key=lambda credit: credit.held or credit.incomplete)
+        if credit.review != "unpromised" and not credit.is_unclaimed
+    }
+    return [replace(balance, owed=owed.get(balance.credit, Amount(0))) for balance in balances]
+
+
 def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list[WriteOff]:
     """Returns how the write-offs of one subscription's credits must change. `is_over` is true once the
-    subscription gets no further invoice.
+    subscription gets no further invoice. The part of a credit that is `owed` is not written off.
 
     If a credit was lowered after an invoice had deducted it, the customer owes the difference. Forfeited
     credits first cover that debt, and only their remainder is written off. Otherwise the customer would owe
@@ -27,7 +77,7 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
     changes = [(one, -one.written_off) for one in balances if one.is_declined and one.held]
     for balance in sorted(usable, key=lambda one: one.written_off > 0):
         is_lost = balance.is_declined or (balance.forfeits and is_over)
-        left = max(balance.open + balance.written_off, 0) if is_lost else 0
+        left = max(balance.open + balance.written_off - balance.owed, 0) if is_lost else 0
         covering = 0 if balance.is_declined else min(left, debt)
         debt -= covering
         if difference := left - covering - balance.written_off:

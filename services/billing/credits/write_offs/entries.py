@@ -15,13 +15,16 @@ from garant.time import Instant
 from services.billing.credits.write_offs.amounts import WriteOff
 from services.billing.tables import ledger_entries, write_offs
 
+OLD_NOTE = "forfeited at the end of the subscription"
+"""The `note` of write-offs up to release 0.4.0, which also wrote off what the vendor had delayed."""
+
 
 def book_write_offs(
     connection: Connection, changes: Iterable[WriteOff], now: Instant, declined_by: str | None = None
 ) -> None:
     """Adds a ledger entry for each new or reversed write-off in `changes`. The caller must hold the lock of
     the subscription."""
-    note = "declined: never promised" if declined_by else "forfeited at the end of the subscription"
+    note = "declined: never promised" if declined_by else "forfeited: no invoice could have deducted it"
     for balance, amount in changes:
         names = ("account", "subscription", "credit", "cause", "period", "currency")
         entry = insert(ledger_entries).values(

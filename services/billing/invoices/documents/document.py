@@ -181,7 +181,8 @@ def write_invoice(
     no_tax_reason = seller.no_tax_reason if seller.charges_no_tax else UNSET
     first_day, end = _find_settled_days(draft, zone) if draft.is_final else (draft.term_start, draft.term_end)
     reference = payment_account and make_reference(payment_account, number, seller.reference_prefix)
-    left, held = ("note_left", "note_held_final") if draft.is_final else ("note_carried_over", "note_held")
+    is_last = draft.is_last or draft.is_final
+    left, held = ("note_left", "note_held_final") if is_last else ("note_carried_over", "note_held")
     notes = [
         *([locale.text("note_final", day=locale.day(draft.term_end - _DAY))] if draft.is_final else ()),
         *([locale.text("note_replaces", number=replaces)] if replaces else ()),
@@ -191,7 +192,8 @@ def write_invoice(
             for key, amount in (
                 (left, draft.carried_over),
                 ("note_forfeited", draft.forfeited),
-                (held, draft.held),
+                (held, draft.held - draft.held_forfeited),
+                ("note_held_forfeited", draft.held_forfeited),
             )
             if amount
         ),

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from datetime import date
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, delete, select, update
 
 from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
@@ -19,6 +20,7 @@ from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.search import credit_subscription, read_last_revisions
+from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
@@ -122,7 +124,7 @@ def _without_history(connection: Connection, subscriptions: Sequence[str], zone:
         ends_at = day_start(dates[1] if dates else next_month(first_day), zone)
         arose_at = ends_at - 1 if dates else parse_instant(balance.period)
         if ends_at > switch.done_until and arose_at >= entered_at[balance.subscription]:
-            recent.append(balance)
+            recent.append(replace(balance, owed=read_owed(connection, balance)))
     return recent
 
 
@@ -145,7 +147,7 @@ def _announce(
     }
     outcome: CreditOutcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
     if outcome == "open" and subscription.ends_on is not None:
-        outcome = "forfeits" if balance.forfeits else "ending"
+        outcome = "forfeits" if balance.open_at_end < balance.open else "ending"
     return AnnouncedCredit(
         credit=balance.credit,
         subscription=balance.subscription,

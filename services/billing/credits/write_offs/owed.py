@@ -1,0 +1,93 @@
+"""Reads which credits a leaving customer is owed although the terms forfeit them (see `add_owed`).
+
+The amounts follow from the ledger, the claims and the invoices, so they are neither stored nor restored.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+
+from sqlalchemy import Connection, func, select
+
+from garant.money import Amount
+from garant.time import parse_instant
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.claims.store import list_claims
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.search import read_last_revisions
+from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.state import Subscription
+from services.billing.subscriptions.store import find_subscription
+from services.billing.tables import invoice_lines, invoices, voids
+from shared.calendar import day_start, local_date, month_of, next_month
+from shared.terms.credit_periods import credit_day, period_dates
+
+CHARGES = ("fee", "price-settlement")
+"""The kinds of invoice lines from which credits are deducted."""
+
+
+def read_owed(connection: Connection, balance: CreditBalance) -> Amount:
+    """Returns `CreditBalance.owed` for one credit."""
+    if not balance.forfeits or (subscription := find_subscription(connection, balance.subscription)) is None:
+        return Amount(0)
+    balances = read_with_owed(connection, subscription, read_entries(connection, subscription.id))
+    return next(other.owed for other in balances if other.credit == balance.credit)
+
+
+def read_with_owed(
+    connection: Connection,
+    subscription: Subscription,
+    entries: Sequence[LedgerEntry],
+    drafted: dict[date, InvoiceRoom] | None = None,
+) -> list[CreditBalance]:
+    """Returns the balances of the subscription's ledger `entries`, with `owed` filled in. `drafted` has an
+    invoice that is about to be issued, by the first date of its billing period."""
+    balances = compute_balances(entries)
+    own = (balance for balance in balances if (balance.account, balance.currency) == subscription.payer)
+    forfeiting = [balance for balance in own if balance.forfeits]
+    if subscription.ends_on is None or not any(credit.open or credit.written_off for credit in forfeiting):
+        return balances
+    zone = accepted_terms(connection).zone
+    rooms = _read_rooms(connection, subscription, zone) | (drafted or {})
+    due_at = dict(_read_due_times(connection, forfeiting, subscription.ends_on, zone))
+    return add_owed(balances, entries, due_at, rooms.values())
+
+
+def _read_rooms(connection: Connection, subscription: Subscription, zone: str) -> dict[date, InvoiceRoom]:
+    """Returns the subscription's invoices by the first date of their billing period. A period that Garant
+    has not invoiced, for example because another system does, counts as invoiced on that date."""
+    starts = (start for start, _ in subscription.terms())
+    rooms = {start: InvoiceRoom(day_start(start, zone), subscription.price_on(start)) for start in starts}
+    c, line = invoices.c, invoice_lines.c
+    charges = select(func.sum(line.amount)).where(line.number == c.number, line.kind.in_(CHARGES))
+    query = select(c.term_start, c.term_end, c.issued_at, voids.c.voided_at, charges.scalar_subquery())
+    query = query.outerjoin_from(invoices, voids).where(c.subscription == subscription.id).order_by(c.edition)
+    for start, end, issued_at, voided_at, charged in connection.execute(query):
+        if start == end or subscription.runs_on(start):
+            # An invoice that staff issue ahead of time must not cost the customer a credit either.
+            at = max(issued_at, day_start(start, zone))
+            rooms[start] = InvoiceRoom(at, 0 if voided_at else max(int(charged or 0), 0))
+    return rooms
+
+
+def _read_due_times(
+    connection: Connection, credits: Sequence[CreditBalance], ends_on: date, zone: str
+) -> Iterator[tuple[str, int]]:
+    """Yields each credit's id, and from when (ms) an invoice could have deducted it had the vendor caused no
+    delay: the end of its period, outage or late response, plus the days that the customer took to claim."""
+    records = read_last_revisions(connection, [credit.credit for credit in credits])
+    claims = list_claims(connection, credits[0].subscription)
+    asked_on = {claim.credit: claim.asked_on for claim in claims if claim.accepted}
+    last_close = next_month(month_of(ends_on - timedelta(days=1)))
+    for credit in credits:
+        at, figures = int(credit.booked_at), records[credit.credit]["calculation"]
+        if dates := period_dates(credit.period):
+            at = min(at, day_start(min(dates[1], last_close), zone))
+        elif credit_day(credit.period, zone):
+            at = min(at, parse_instant(figures.get("ends_at") or figures.get("late_until") or credit.period))
+        if credit.needs_claim and credit.credit in asked_on:
+            waited = asked_on[credit.credit] - local_date(credit.booked_at, zone)
+            at = max(at, day_start(local_date(at, zone) + waited, zone))
+        yield credit.credit, at
