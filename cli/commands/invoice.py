@@ -184,14 +184,17 @@ def resume_invoicing(last_number: str, yes: bool) -> None:
     none ever did.
     """
     if hold := BILLING.call(GET_HOLD):
-        click.echo(f"Last number that billing knows: {hold.last_number or 'none'}. Still to be issued:")
+        click.echo(f"Last number that billing knows: {hold.last_number or 'none'}.")
+        waiting = []
         for one in BILLING.read_all(LIST_DRAFTS):
             periods = "final invoice" if one.is_final else f"{one.uninvoiced_terms} billing period(s)"
-            click.echo(f"  {one.subscription}: {periods} from {one.term_start}")
+            waiting.append(f"  {one.subscription}: {periods} from {one.term_start}")
         for credit in (one for page in BILLING.read_pages(LIST_UNSETTLED) for one in page.credits):
             if credit.reason == "subscription-ended":
-                click.echo(f"  {credit.subscription}: credit note for {credit.credit}")
-        click.echo("If a customer has one of these already, enter it on Today first, or it goes out twice.")
+                waiting.append(f"  {credit.subscription}: credit note for {credit.credit}")
+        advice = "If a customer has one of these already, enter it on Today first, or it goes out twice."
+        lines = ["Still to be issued:", *waiting, advice] if waiting else ["Nothing is waiting to be issued."]
+        click.echo("\n".join(lines))
         if not yes and (last_number or not hold.last_number):
             click.confirm("Resume invoicing?", abort=True)
     BILLING.call(RESUME_INVOICING, body={"last_number": last_number})

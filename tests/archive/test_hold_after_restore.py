@@ -77,6 +77,12 @@ def test_invoicing_waits_for_a_plausible_number_and_goes_on_after_it(billing):
     assert "not paused" in refusal("invoice resume 2026-000009")
 
 
+def test_resuming_says_so_if_nothing_is_to_be_issued(billing):
+    last = issue(billing)[-1]
+    hold_after_restore(DUMPED_AT)
+    assert f"{last}.\nNothing is waiting to be issued.\nInvoicing" in garant("invoice resume --yes", last)
+
+
 def test_nothing_waits_where_another_system_invoices(billing):
     garant("seller issuer other")
     assert "Invoicing" not in hold_after_restore(DUMPED_AT)
