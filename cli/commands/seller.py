@@ -96,6 +96,12 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
             f"Also give {', '.join('--' + one.replace('_', '-') for one in missing)}.{hint}"
         )
     follows = BILLING.call(PREVIEW_SELLER, body=seller)
+    if count := follows.invoices_at_old_rate:
+        click.echo(
+            "warning: the VAT rate changes within billing periods that are already invoiced. Invoices that "
+            f"stay as they are: {count}. No later invoice settles the difference.",
+            err=True,
+        )
     if not dry_run:
         BILLING._replace(author=author).call(PUT_SELLER, body=seller)
     click.echo("Dry run: nothing is stored." if dry_run else f"seller: {seller['name']}")

@@ -285,11 +285,23 @@ def change_subscription(
         "targets": targets or None,
         "plan": _choose_plan(plan, no_plan),
     }
+    if body["plan"] is not None:
+        _warn_of_later_promise(subscription, body)
     if dry_run:
         _print_credits(BILLING.call(CHECK_CHANGE, subscription, body=body))
     else:
         _print(BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
     _warn_of_entry(subscription, body, effective_on)
+
+
+def _warn_of_later_promise(subscription: str, change: dict[str, Any]) -> None:
+    with suppress(RequestRefused):  # the change itself reports what is wrong with it
+        checked = BILLING.call(CHECK_CHANGE, subscription, body=change)
+        if day := checked.get("promise_from"):
+            price = f"; the price changes on {change['effective_on']}" if change["price"] else ""
+            click.echo(f"warning: the uptime promise changes only on {day}{price}.", err=True)
+        if day := checked.get("whole_periods_from"):
+            click.echo(f"warning: the new uptime promise is assessed month by month before {day}.", err=True)
 
 
 def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None:

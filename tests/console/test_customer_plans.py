@@ -106,6 +106,17 @@ def test_the_credits_of_a_backdated_plan_are_previewed_without_changing_it(billi
     assert plan_on("2025-11-01") == "gold"
 
 
+def test_a_promise_that_begins_after_the_change_is_confirmed_first(billing, console):
+    store_terms(billing.engine, with_plans("gold", quarterly=QUARTERLY))
+    record_event(billing.engine, replace(started(), plan="quarterly"), billing.clock)
+    change = {"effective_on": "2026-02-01", "plan": "gold"}
+    page = send(console, CHANGE, **change).text
+    day = re.search('name="promise_from_confirmed" value="(1.Apr.*?2026)"', page)[1]
+    assert (f"only on {day}, because" in page, plan_on("2026-02-01")) == (True, "quarterly")
+    send(console, CHANGE, **change, promise_from_confirmed=day)
+    assert plan_on("2026-02-01") == "gold"
+
+
 def test_a_correction_of_the_past_does_not_backdate_today_s_price(billing, console):
     billing.start()
     billing.change_price("2026-01-01", "1300.00")

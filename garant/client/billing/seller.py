@@ -209,6 +209,12 @@ class SellerPreviewResponse(Answer):
         exclude_if=lambda text: not text,
         description="Why invoices to customers in the seller's own country could not be issued",
     )
+    invoices_at_old_rate: int = Field(
+        default=0,
+        exclude_if=lambda count: not count,
+        description="The number of issued invoices in whose billing period the VAT rate would change. They "
+        "stay as they are, and no later invoice settles the difference",
+    )
 
 
 class CurrenciesResponse(Answer):

@@ -13,12 +13,15 @@ from services.billing.customers.parties import (
     InvoicingRules,
     check_required_details,
     check_taxable,
+    rates_for,
 )
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import Parties, find_parties
+from services.billing.customers.vat import rate_on
+from services.billing.invoices.invoiced_terms import InvoicedTerm, read_terms_of_all
 from services.billing.invoices.schedule import is_last_month_closed, scan_pending_invoices
 from services.billing.invoices.unsettled import list_unsettled
-from services.billing.subscriptions.store import read_subscription
+from services.billing.subscriptions.store import list_subscription_ids, read_subscription
 from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
 
@@ -36,6 +39,7 @@ class SellerPreview(Struct, frozen=True):
     emails: int
     blocked: int
     problem: str = ""
+    invoices_at_old_rate: int = 0
 
 
 def preview_seller(
@@ -45,6 +49,7 @@ def preview_seller(
     billing periods that have begun are counted."""
     if rules.credits_only:
         return SellerPreview(0, 0, 0, 0)
+    at_old_rate = _count_at_old_rate(connection, rules, seller)
     rules = structs.replace(rules, proposed_seller=seller)
     can_be_paid = seller.accounts or seller.payment_instructions
     problem = "" if can_be_paid else "the seller has no IBAN and no payment instructions"
@@ -76,4 +81,29 @@ def preview_seller(
         emails=sum(bool(emails.get(payer)) for payer in (*invoiced, *refunded)),
         blocked=blocked,
         problem=problem,
+        invoices_at_old_rate=at_old_rate,
+    )
+
+
+def _count_at_old_rate(connection: Connection, rules: InvoicingRules, seller: Seller) -> int:
+    """Counts the valid invoices whose billing period has a day for which `seller` changes the VAT rate."""
+    try:
+        old, new = rates_for(current_seller(connection, rules) or seller, None), rates_for(seller, None)
+    except InvoiceBlocked:  # there is no seller yet
+        return 0
+
+    def is_affected(invoiced: InvoicedTerm) -> bool:
+        start, end = invoiced.term
+        days = {start, *(rate.since for rate in (*old, *new) if start < rate.since < end)}
+        changed = (day for day in days if rate_on(old, day) != rate_on(new, day))
+        # Customers abroad are charged 0 %, whatever the seller's rates are.
+        return any(rate_on(invoiced.rates, day) not in ("0", rate_on(new, day)) for day in changed)
+
+    ids = list_subscription_ids(connection) if old != new else []
+    return sum(
+        is_affected(invoiced)
+        for start in range(0, len(ids), MAX_IN_QUERY)
+        for terms in read_terms_of_all(connection, ids[start : start + MAX_IN_QUERY]).values()
+        for invoiced in terms.values()
+        if invoiced.rates and not invoiced.is_void
     )

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
 from fastapi.exceptions import RequestValidationError
-from msgspec import json
+from msgspec import UNSET, json
 from sqlalchemy import Engine, Row, func, select, union
 
 from garant.client.billing.subscriptions import (
@@ -34,7 +34,7 @@ from services.billing.subscriptions.describe import (
     describe_subscription,
     summarize_subscription,
 )
-from services.billing.subscriptions.plans import PlanMissing, check_plan, list_plans
+from services.billing.subscriptions.plans import PlanMissing, check_plan, find_promise_delays, list_plans
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import (
@@ -139,15 +139,22 @@ def subscription_routes(
 
     @routes.post("/subscriptions/{subscription}/changes/check")
     def check_change(subscription: AnyId, body: ChangeSubscription) -> dict[str, Any]:
-        """Checks a change, and returns the event that it would publish. Nothing is changed."""
+        """Checks a change, and returns the event that it would publish. Nothing is changed.
+
+        If a new plan's uptime promise begins later than the change, the answer also has that date as
+        `promise_from`. If the plan's quarters or years are judged as a whole only from a later date, it has
+        `whole_periods_from`.
+        """
         with read_transaction(engine) as connection:
             before, versions = read_subscription(connection, subscription), accepted_terms(connection)
         event = body.to_event(before.started.account, subscription)
+        after = apply_event(before, event)
         try:
-            check_plan(before, event, apply_event(before, event), versions)
+            check_plan(before, event, after, versions)
         except PlanMissing as error:
             raise _wrong_plan(error) from None
-        return json.decode(encode(event), type=dict[str, Any])
+        delays = {} if event.plan is UNSET else find_promise_delays(after, event.effective_on, versions)
+        return json.decode(encode(event), type=dict[str, Any]) | delays
 
     @routes.post(
         "/subscriptions/{subscription}/cancellation", status_code=201, response_model_exclude_unset=True

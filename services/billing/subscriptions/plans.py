@@ -16,7 +16,7 @@ from garant.errors import InvalidRequest
 from garant.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.terms import UptimeTerms
 from services.billing.subscriptions.state import Subscription
-from shared.calendar import CalendarPeriod, month_of
+from shared.calendar import CalendarPeriod, month_of, period_containing
 from shared.terms.rules import judged_period, terms_of_month
 from shared.terms.versions import TermsVersion, TermsVersions
 from shared.user_input.words import spellings
@@ -108,6 +108,21 @@ def uptime_promise(subscription: Subscription, month: date, versions: TermsVersi
     """The promise by which the SLA service judges `month`; without one it never closes the month."""
     its_terms = partial(terms_on, subscription, versions=versions)
     return terms_of_month(its_terms, month, subscription.started.starts_on).terms.uptime
+
+
+def find_promise_delays(after: Subscription, day: date, versions: TermsVersions) -> dict[str, date]:
+    """Returns what begins later than a change of plan on `day`, given the subscription `after` that change.
+
+    `promise_from` is the end of a running period that keeps another uptime promise. `whole_periods_from` is
+    the start of the plan's first whole quarter or year, if months before that are judged one by one.
+    """
+    promise, month = terms_on(after, day, versions).terms.uptime, month_of(day)
+    delays = {}
+    if promise != uptime_promise(after, month, versions):
+        delays["promise_from"] = month = period_of_month(after, month, versions).end
+    if promise is not None and period_of_month(after, month, versions).length != promise.period:
+        delays["whole_periods_from"] = period_containing(month, promise.period).end
+    return delays
 
 
 def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:

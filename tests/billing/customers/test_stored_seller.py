@@ -60,6 +60,20 @@ def test_invoices_wait_for_the_seller_and_then_follow_as_previewed(billing: Bill
     assert billing.read(read_document, first) == issued
 
 
+def test_a_new_vat_rate_is_previewed_with_the_invoices_that_keep_the_old_one(billing: Billing) -> None:
+    client(billing).put("/seller", json=SELLER)
+    move_to(billing, "CH")
+    billing.start("S-1")  # only its second year is affected
+    billing.start("S-2", starts_on="2026-01-01")
+    billing.void(billing.issue("2026-01-01", REQUIRED)[-1].number, rules=REQUIRED)
+    move_to(billing, "DE")
+    billing.start("S-3", starts_on="2026-01-01")
+    assert billing.issue("2026-01-01", REQUIRED)
+    with serve_api(build_api(billing.engine, REQUIRED, TOKEN, billing.clock, list, list), "billing"):
+        assert "stay as they are: 1." in run("seller set --vat-rate 2026-07-01=9").stderr
+        assert run("seller set --vat-rate 2027-01-01=10").stderr == ""
+
+
 def test_credit_that_is_left_at_the_end_is_previewed_and_gets_its_credit_note(billing: Billing) -> None:
     billing.start()
     billing.issue("2025-01-01")

@@ -126,6 +126,36 @@ def test_an_unknown_plan_of_another_producer_is_stored_and_shown_as_the_base(htt
     assert plan_on(http, "2027-01-01") is None
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "on", "promise_from", "whole_periods_from"),
+    [
+        ("yearly", "gold", "2026-03-01", "2027-01-01", None),
+        ("yearly", "gold", "2027-01-01", None, None),
+        ("quarterly", "none", "2026-02-01", "2026-04-01", None),
+        ("quarterly", "yearly", "2026-02-01", "2026-04-01", "2027-01-01"),
+        ("gold", "yearly", "2026-03-01", None, "2027-01-01"),
+        ("none", "gold", "2026-03-02", "2026-04-01", None),
+        ("gold", "silver", "2026-03-02", None, None),  # both promise the same
+    ],
+)
+def test_a_check_says_when_the_new_promise_begins(
+    billing, http, old, new, on, promise_from, whole_periods_from
+):
+    record_event(billing.engine, replace(started(), plan=old), billing.clock)
+    checked = http.post("/subscriptions/S-1/changes/check", json={"effective_on": on, "plan": new}).json()
+    assert (checked.get("promise_from"), checked.get("whole_periods_from")) == (
+        promise_from,
+        whole_periods_from,
+    )
+
+
+def test_the_command_warns_of_a_later_promise_without_asking(billing, serve_billing):
+    record_event(billing.engine, replace(started(), plan="yearly"), billing.clock)
+    result = run("subscription change S-1 2026-03-01 --plan gold --price 1500")
+    assert "only on 2027-01-01; the price changes on 2026-03-01" in result.stderr
+    assert "gold from 2026-03-01" in result.stdout
+
+
 def test_the_commands_set_show_and_filter_the_plan(billing, serve_billing):
     sold = ("--account", "A-1", "--price", "1200", "--starts-on", "2025-01-01", "--target", "shop")
     assert "plan" not in run("subscription start S-0", *sold).output

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
+from datetime import date
 from functools import partial
 from typing import Any
 
@@ -177,6 +179,8 @@ def change(request: StaffRequest, subscription: str) -> Response:
         from_start = "targets" in body and "targets_from_start" in form.values
         effective_on = str(before.starts_on) if from_start else effective_on
         dated = {**body, "effective_on": effective_on}
+        if "plan" in body and "preview" not in form.values:
+            _question_promise(request, subscription, dated)
         if not body:
             form.refuse("", "nothing_changed")
         elif from_start and len(body) > 1:
@@ -191,6 +195,19 @@ def change(request: StaffRequest, subscription: str) -> Response:
         if not form.errors and _record(request, before, CHANGE_SUBSCRIPTION, dated):
             return request.redirect(address_of(before.account), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
+
+
+def _question_promise(request: RequestContext, subscription: str, change: dict[str, Any]) -> None:
+    """Asks before a change of plan whose uptime promise begins later than the change."""
+    form = request.form
+    with suppress(RequestRefused):  # saving reports what is wrong with the change
+        checked = request.billing.call(CHECK_CHANGE, subscription, body=change)
+        for name in ("promise_from", "whole_periods_from"):
+            if name in checked:
+                day = request.locale.day(date.fromisoformat(checked[name]))
+                form.ask(name, day, name, day=day)
+            if name in form.errors:  # the form has no such field
+                form.errors.setdefault("plan", form.errors.pop(name))
 
 
 def _question_credits(request: RequestContext, credits: CreditPreview, currency: str) -> None:
