@@ -8,10 +8,11 @@ import click
 
 from cli.commands.options import LANGUAGES, author_option, json_option
 from cli.commands.output import print_fields, print_json, print_table
-from cli.commands.typed_values import ADDRESS, COUNTRY
+from cli.commands.typed_values import ADDRESS, COUNTRY, MONTH
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.customer_emails import GET_CUSTOMER_EMAILS, SWITCH_CUSTOMER_EMAILS
 from garant.client.billing.customers import DELETE_CUSTOMER, GET_CUSTOMER, LIST_CUSTOMERS, PUT_CUSTOMER
+from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_STATEMENTS, SEND_CORRECTIONS
 from garant.client.support.notifications import ERASE_INVOICE_EMAILS
 from services.billing.invoices.documents.printable import PRINTED_AS
 
@@ -60,6 +61,41 @@ def show_customer(account: str, as_json: bool) -> None:
         print_json(details)
     else:
         print_fields({name: value or None for name, value in dict(details).items()})
+
+
+@app.command("corrections")
+@click.argument("action", type=click.Choice(["list", "send", "dismiss"]), default="list")
+@click.option("--account", help="Only this customer's statements.")
+@click.option("--month", type=MONTH, help="Only the statements of this month.")
+@author_option
+@json_option
+def correct_statements(action: str, author: str, as_json: bool, **chosen: str | None) -> None:
+    """List, send or dismiss corrected statements.
+
+    A statement is listed if a verdict, a right or an amount has changed since it was emailed. Without
+    --account and --month, `send` and `dismiss` apply to the whole list.
+    """
+    given = {name: value for name, value in chosen.items() if value is not None}
+    if action == "list":
+        found = [
+            row for row in BILLING.read_all(LIST_OUTDATED_STATEMENTS) if given.items() <= dict(row).items()
+        ]
+    else:
+        endpoint = SEND_CORRECTIONS if action == "send" else DISMISS_CORRECTIONS
+        found = BILLING._replace(author=author).call(endpoint, body=given).statements
+    if as_json:
+        print_json(found)
+        return
+    for row in found:
+        state = "dismissed" if action == "dismiss" else "queued" if row.requested_at else row.problem
+        click.echo(f"{row.account} {row.month}: {state or 'outdated'}")
+        for change in row.changes:
+            before = (change.before or "none") + " (under review)" * change.under_review_before
+            after = (change.after or "none") + " (under review)" * change.under_review_after
+            what = " ".join(filter(None, (change.subscription, change.kind, change.name, change.currency)))
+            click.echo(f"  {what}: {before} -> {after}")
+    if not found:
+        click.echo(f"no corrected statement to {action}")
 
 
 @app.command("emails")

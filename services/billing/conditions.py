@@ -8,9 +8,11 @@ from sqlalchemy import Engine
 
 from garant.client.conditions import ConditionCase
 from garant.money import format_amount
+from garant.time import HOUR
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
+from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import read_summaries
 from services.billing.transfers.connectors.connector import Connector
@@ -42,6 +44,9 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, local_date(clock(), rules.zone)):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
+        outdated, latest_at = count_outdated(connection)
+        if outdated:  # staff are told again when others join them, but once an hour at most
+            found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))
         if rules.credits_only and connector is None:
             credits, newest = count_to_deduct(connection)
             if credits:  # staff are told again whenever another credit joins them

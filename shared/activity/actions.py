@@ -39,6 +39,8 @@ _CAUSES = {
     "account.emails_erased": ["DELETE /accounts/{}/invoice-emails"],
     "account.contacts_imported": ["POST /contact-imports"],
     "customer_emails.switched": ["PUT /customer-emails"],
+    "statement.corrected": ["POST /customer-emails/outdated-statements/send"],
+    "statement.dismissed": ["POST /customer-emails/outdated-statements/dismiss"],
     "seller.issuer_chosen": ["PUT /seller/issuer"],
     "seller.saved": ["PUT /seller"],
     "settings.saved": ["PATCH /profile"],

@@ -31,6 +31,8 @@ _LISTS = {
     "POST /invoices": "issued",
     "POST /releases": "credits",
     "POST /declines": "credits",
+    "POST /customer-emails/outdated-statements/send": "statements",
+    "POST /customer-emails/outdated-statements/dismiss": "statements",
     "POST /imports": "rows",
     "POST /contact-imports": "contacts",
     "POST /imported-corrections": "corrections",

@@ -31,7 +31,7 @@ CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/al
 SIGN_IN = ("/sessions", "/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
-    *("POST /statement-emails", "POST /credit-emails", "PUT /staff/{}"),
+    *("POST /statement-emails", "POST /statement-corrections", "POST /credit-emails", "PUT /staff/{}"),
     *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups", "POST /backups/failure"),
 }
 

@@ -97,6 +97,40 @@ class ListedStatement(Answer):
     )
 
 
+class StatementChange(Answer):
+    """A verdict, a right or an amount that is no longer what a sent statement said."""
+
+    kind: str = Field(
+        description="uptime, termination, response, resolution, or a credit's cause followed by `-credit`"
+    )
+    subscription: str
+    name: str = Field(description="The period, the ticket or the start of the outage. Empty for a right")
+    currency: str = Field(description="Empty unless the change is that of a credit")
+    before: str | None = Field(description="met, missed, granted or an amount. Null if there was none")
+    under_review_before: bool
+    after: str | None = Field(description="Like `before`, or `waiting` if a deadline is running again")
+    under_review_after: bool
+
+
+class OutdatedStatement(Answer):
+    """A statement that has changed since it was last emailed."""
+
+    statement: str = Field(description="ACCOUNT/MONTH")
+    account: str
+    month: str
+    sent_at: Time
+    changes: list[StatementChange]
+    requested_at: Time | None = Field(description="When staff asked to send the correction, while it waits")
+    problem: str | None = Field(description="Why it was not sent: no-recipient, no-statement or refused")
+
+
+class DecidedStatements(Answer):
+    statements: list[OutdatedStatement]
+
+
+LIST_OUTDATED_STATEMENTS = Endpoint("GET", "/customer-emails/outdated-statements", list[OutdatedStatement])
+SEND_CORRECTIONS = Endpoint("POST", "/customer-emails/outdated-statements/send", DecidedStatements)
+DISMISS_CORRECTIONS = Endpoint("POST", "/customer-emails/outdated-statements/dismiss", DecidedStatements)
 LIST_STATEMENTS = Endpoint("GET", "/accounts/{account}/statements", list[ListedStatement])
 GET_STATEMENT = Endpoint("GET", "/accounts/{account}/statements/{month}", Statement)
 LIST_OWN_STATEMENTS = Endpoint("GET", "/portal/accounts/{account}/statements", list[ListedStatement])

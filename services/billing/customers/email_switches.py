@@ -7,11 +7,20 @@ from typing import Any, Literal
 from sqlalchemy import Connection, Row, delete, select, update
 
 from garant.client.author import current_author
-from services.billing.tables import credit_queue, email_switches, statement_queue, subscriptions
+from services.billing.tables import (
+    counters,
+    credit_queue,
+    email_switches,
+    sent_statements,
+    statement_queue,
+    subscriptions,
+)
 from shared.database import lock_name, upsert
 
 EmailKind = Literal["statements", "credits"]
 
+STATEMENTS_CHECKED = "statements.checked"
+"""The counter that says up to which row of the change log sent statements were queued for a check."""
 _QUEUES = {"statements": statement_queue, "credits": credit_queue}
 _SWITCHES = select(email_switches)
 
@@ -47,5 +56,9 @@ def skip_after_restore(connection: Connection, now: int) -> None:
         # The database only looks new, and nobody knows whether the emails were on in the lost one.
         connection.execute(delete(email_switches))
     connection.execute(delete(statement_queue))
+    connection.execute(
+        update(sent_statements).where(sent_statements.c.requested_at > 0).values(requested_at=None)
+    )
+    connection.execute(delete(counters).filter_by(name=STATEMENTS_CHECKED))
     c = email_switches.c
     connection.execute(update(email_switches).where(c.kind == "statements").values(done_until=now))

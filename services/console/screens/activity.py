@@ -17,7 +17,7 @@ SCREEN = Screen("activity", position=8, shortcut="a")
 
 _PAGE = 50
 _LINKS = {
-    **dict.fromkeys(("account", "subscription", "contact"), "/customers/{account}"),
+    **dict.fromkeys(("account", "subscription", "contact", "statement"), "/customers/{account}"),
     **{kind: f"/{kind}s/{{id}}" for kind in ("invoice", "credit", "target", "ticket")},
     "invoice.resent": "/invoices/{id}/pdf",  # a credit note has no page
     "seller": "/system/seller",

@@ -34,7 +34,7 @@ from services.support.tables import tickets
 from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.people.erase_contact import erase_emails
 from shared.database import Clock, read_transaction, write_transaction
-from shared.requests.support.customer_emails import CreditEmail, StatementEmail
+from shared.requests.support.customer_emails import CreditEmail, StatementCorrection, StatementEmail
 from shared.requests.support.invoice_email import DeliveryQuery, InvoiceEmail
 from shared.requests.support.status_notifications import StatusNotifications
 from shared.runtime.failpoints import failpoint
@@ -119,6 +119,11 @@ def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
         """Email a statement to the contacts who read its language. Each gets that of a month once."""
         with write_transaction(engine) as connection:
             return queue_statement_emails(connection, settings, body, clock())
+
+    @routes.post("/statement-corrections")
+    def queue_correction(body: StatementCorrection) -> QueuedEmails:
+        """Email a statement again, and say that it replaces the earlier one."""
+        return queue_statement(body)
 
     @routes.post("/credit-emails")
     def queue_credits(body: CreditEmail) -> QueuedEmails:

@@ -30,7 +30,12 @@ from shared.calendar import local_date
 from shared.database import lock_name, upsert
 from shared.database.queues import is_due
 from shared.locales.locale import Locale
-from shared.requests.support.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail
+from shared.requests.support.customer_emails import (
+    AnnouncedCredit,
+    CreditEmail,
+    StatementCorrection,
+    StatementEmail,
+)
 
 log = structlog.get_logger()
 
@@ -46,11 +51,14 @@ def queue_statement_emails(
     if _is_busy(connection, now):
         return _BUSY
     lock_name(connection, "contacts")  # nobody may be erased while an email to them is written
-    month = f"{statement.month:%Y-%m}"
-    values = {"month": email_locale(statement.language).month(statement.month)}
+    key = month = f"{statement.month:%Y-%m}"
+    locale = email_locale(statement.language)
+    values = {"month": locale.month(statement.month), "earlier": ""}
+    if isinstance(statement, StatementCorrection):
+        key, values["earlier"] = f"{month}/{statement.requested_at}", locale.day(statement.earlier_sent_on)
     file = AttachedFile(f"statement-{month}.pdf", statement.pdf)
     queued = [
-        _queue(connection, settings, "statement", month, contact, values, now, (file,))
+        _queue(connection, settings, "statement", key, contact, values, now, (file,))
         for contact in list_notified_contacts(connection, statement.account)
         if contact.language == statement.language
     ]

@@ -1,5 +1,5 @@
-"""The emails that billing asks support to send to an account's contacts: `POST /statement-emails` and
-`POST /credit-emails`."""
+"""The emails that billing asks support to send to an account's contacts: `POST /statement-emails`,
+`POST /statement-corrections` and `POST /credit-emails`."""
 
 from __future__ import annotations
 
@@ -27,6 +27,13 @@ class StatementEmail(BaseModel):
     month: date = Field(description="Its first day")
     language: Language
     pdf: Base64Bytes = Field(max_length=MAX_PDF_BYTES)
+
+
+class StatementCorrection(StatementEmail):
+    """A statement that replaces an earlier one. Each contact gets it once for each `requested_at` (ms)."""
+
+    earlier_sent_on: date
+    requested_at: int = Field(ge=0, lt=2**63)
 
 
 class AnnouncedCredit(BaseModel):

@@ -1,15 +1,21 @@
-"""The routes that show and set whether customers get the emails."""
+"""The routes that show and set whether customers get the emails, and that correct sent statements."""
 
 from __future__ import annotations
 
-from fastapi import APIRouter
-from sqlalchemy import Connection, Engine, func, select
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query
+from msgspec import json
+from sqlalchemy import Connection, Engine, Row, Text, cast, func, select
 
 from garant.client.billing.customer_emails import CustomerEmailsResponse
+from garant.client.billing.statements import DecidedStatements, OutdatedStatement
 from services.billing.customers.email_switches import read_switches, set_switch
-from services.billing.tables import credit_queue, statement_queue
+from services.billing.statements.emails.store import decide_corrections
+from services.billing.tables import credit_queue, sent_statements, statement_queue
 from shared.database import Clock, read_transaction, write_transaction
-from shared.requests.billing.customer_emails import SwitchCustomerEmails
+from shared.requests.billing.customer_emails import ChooseStatements, SwitchCustomerEmails
+from shared.web.paging import PAGED, CutPage, PageById
 
 
 def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
@@ -32,7 +38,38 @@ def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:
                 set_switch(connection, "credits", body.credits, clock())
             return _describe(connection)
 
+    @routes.get("/outdated-statements", responses=PAGED)
+    def list_outdated(page: Annotated[PageById, Query()], cut: CutPage) -> list[OutdatedStatement]:
+        """Lists the sent statements on which a verdict, a right or an amount has changed since."""
+        c = sent_statements.c
+        id = c.account + "/" + func.substr(cast(c.month, Text), 1, 7)
+        query = select(sent_statements).where(c.outdated_at > 0, id > page.after).order_by(id)
+        with read_transaction(engine) as connection:
+            found = [*map(_describe_outdated, connection.execute(query.limit(page.limit + 1)))]
+        return list(cut(found, page, lambda last: last.statement))
+
+    def decide(body: ChooseStatements, *, send: bool) -> DecidedStatements:
+        with write_transaction(engine) as connection:
+            rows = decide_corrections(connection, body, clock(), send=send)
+        return DecidedStatements(statements=[*map(_describe_outdated, rows)])
+
+    @routes.post("/outdated-statements/send")
+    def send_corrections(body: ChooseStatements) -> DecidedStatements:
+        """Queues the corrected statements, even if the monthly emails are off. A repeat changes nothing."""
+        return decide(body, send=True)
+
+    @routes.post("/outdated-statements/dismiss")
+    def dismiss_corrections(body: ChooseStatements) -> DecidedStatements:
+        """Takes statements off the list without sending them, until they change again."""
+        return decide(body, send=False)
+
     return routes
+
+
+def _describe_outdated(row: Row[Any]) -> OutdatedStatement:
+    month = f"{row.month:%Y-%m}"
+    fields = {"statement": f"{row.account}/{month}", "month": month, "changes": json.decode(row.changes)}
+    return OutdatedStatement.model_validate(row._asdict() | fields)
 
 
 def _describe(connection: Connection) -> CustomerEmailsResponse:

@@ -25,13 +25,14 @@ class OutboxBusy(SupportAway):
     """Support takes no more until the mail relay has caught up."""
 
 
-async def hand_over(support: SupportClient, path: str, account: str, email: BaseModel) -> None:
-    """Returns once support has the email, or will never take it. Raises SupportAway."""
+async def hand_over(support: SupportClient, path: str, account: str, email: BaseModel) -> bool:
+    """Returns True once support has the email, and False if it will never take it. Raises SupportAway."""
     answer = await support.call(Endpoint("POST", path, QueuedEmails), body=email.model_dump(mode="json"))
     if isinstance(answer, Refusal):
         log.error("billing.customer-email.refused", path=path, account=account, status=answer.status)
     elif answer.is_busy:
         raise OutboxBusy("many emails wait for the mail relay; see `garant outbox list --state waiting`")
+    return not isinstance(answer, Refusal)
 
 
 def read_entered_at(connection: Connection, subscriptions: Collection[str]) -> dict[str, int]:

@@ -18,6 +18,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.runtime.clock_jumps import check_clock
 from services.billing.settings import BillingSettings
+from services.billing.statements.emails.corrections import check_next_account
 from services.billing.statements.emails.credits import send_next_credits
 from services.billing.statements.emails.handover import OutboxBusy
 from services.billing.statements.emails.statements import (
@@ -25,9 +26,10 @@ from services.billing.statements.emails.statements import (
     queue_ended_months,
     send_next_statement,
 )
+from services.billing.statements.emails.store import queue_changed_accounts
 from services.billing.statements.sources import Sources, StatusAway
 from services.billing.statements.vendor_country import read_country_and_tax
-from services.billing.tables import credit_queue, statement_queue
+from services.billing.tables import credit_queue, statement_checks, statement_queue
 from shared.database import Clock, read_transaction
 from shared.database.queues import run_queue
 from shared.requests.support.customer_emails import Tax
@@ -37,9 +39,8 @@ log = structlog.get_logger()
 
 _ROUND_S = 60.0
 _LONGEST_REST_S = 2.0
-_OLDEST = select(
-    *(select(func.min(one.c.due_at)).scalar_subquery() for one in (statement_queue, credit_queue))
-)
+_QUEUES = statement_queue, credit_queue, statement_checks
+_OLDEST = select(*(select(func.min(queue.c.due_at)).scalar_subquery() for queue in _QUEUES))
 
 
 async def send_customer_emails(
@@ -79,6 +80,7 @@ async def send_due_emails(
             if not (
                 await send_next_credits(engine, rules.zone, sources.support, clock, rules.quiet_minutes, tax)
                 or await send_next_statement(engine, rules, sources, clock)
+                or await check_next_account(engine, rules, sources, clock)
             ):
                 return False
         except (SupportAway, StatusAway) as error:
@@ -102,6 +104,7 @@ def _read_tax(engine: Engine, rules: InvoicingRules) -> Tax:
 
 def _look_for_work(engine: Engine, zone: str, now: int) -> bool:
     """Queues the statements of a month that has ended, and returns whether any email may be due."""
+    queue_changed_accounts(engine, now)
     with read_transaction(engine) as connection:
         has_ended = find_ended_month(read_switches(connection).get("statements"), zone, now) is not None
         oldest = min((one for one in connection.execute(_OLDEST).one() if one is not None), default=now + 1)

@@ -1,7 +1,7 @@
 """Emails each account its statement, once a month.
 
 All accounts are queued when a month has ended, and only then, so a month that is restated or read again is
-not sent again. Each waits in the queue until its month is closed and its credits are booked.
+not sent again unasked. Each waits in the queue until its month is closed and its credits are booked.
 """
 
 from __future__ import annotations
@@ -15,17 +15,19 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
 from garant.client.support.contacts import LIST_CONTACTS
-from garant.client.support.notifications import QUEUE_STATEMENT_EMAIL
+from garant.client.support.notifications import QUEUE_STATEMENT_CORRECTION, QUEUE_STATEMENT_EMAIL
 from garant.errors import Unavailable
 from garant.time import DAY, HOUR, MINUTE, Instant
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
+from services.billing.statements.emails.changes import summarize
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
+from services.billing.statements.emails.store import remember_statement
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
-from services.billing.statements.statement import gather_statement
+from services.billing.statements.statement import Statement, gather_statement
 from services.billing.tables import (
     email_switches,
     import_holds,
@@ -37,7 +39,7 @@ from shared.calendar import day_start, local_date, month_of, next_month
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.locales.locale import LANGUAGES, Language
-from shared.requests.support.customer_emails import StatementEmail
+from shared.requests.support.customer_emails import StatementCorrection, StatementEmail
 from shared.web.support_client import Refusal, SupportClient
 
 log = structlog.get_logger()
@@ -82,15 +84,41 @@ async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: So
     if not is_ready:
         return True
     if languages := await _fetch_languages(sources.support, account):
-        statement = await gather_statement(engine, rules, sources, account, month, clock)
-        if statement.provisional or statement.subjects is None:
-            raise Unavailable(f"the statement of {account} for {statement.month} is not complete yet")
+        statement = await gather_final_statement(engine, rules, sources, account, month, clock)
         for language in languages:
-            pdf = b64encode(await asyncio.to_thread(render_statement, statement, language))
-            email = StatementEmail(account=account, month=month, language=language, pdf=pdf)
-            await hand_over(sources.support, QUEUE_STATEMENT_EMAIL.path, account, email)
+            email = await _write_email(statement, language)
+            if await hand_over(sources.support, QUEUE_STATEMENT_EMAIL.path, account, email):
+                summary = summarize(statement)
+                await asyncio.to_thread(remember_statement, engine, account, month, summary, clock())
     await asyncio.to_thread(_remove, engine, account, month)
     return True
+
+
+async def gather_final_statement(
+    engine: Engine, rules: InvoicingRules, sources: Sources, account: str, month: date, clock: Clock
+) -> Statement:
+    """Like `gather_statement`, but it also raises Unavailable while the statement is not fit to be sent."""
+    statement = await gather_statement(engine, rules, sources, account, month, clock)
+    if statement.provisional or statement.subjects is None:
+        raise Unavailable(f"the statement of {account} for {statement.month} is not complete yet")
+    return statement
+
+
+async def send_correction(support: SupportClient, statement: Statement, sent: Row[Any]) -> str | None:
+    """Hands `statement` to support as the correction of the row `sent`. Returns the problem, if any."""
+    languages = await _fetch_languages(support, statement.account)
+    earlier = local_date(sent.sent_at, statement.zone)
+    for language in languages:
+        fields = (await _write_email(statement, language)).model_dump()
+        email = StatementCorrection(**fields, earlier_sent_on=earlier, requested_at=sent.requested_at)
+        if not await hand_over(support, QUEUE_STATEMENT_CORRECTION.path, statement.account, email):
+            return "refused"
+    return None if languages else "no-recipient"
+
+
+async def _write_email(statement: Statement, language: Language) -> StatementEmail:
+    pdf = b64encode(await asyncio.to_thread(render_statement, statement, language))
+    return StatementEmail(account=statement.account, month=statement.first_day, language=language, pdf=pdf)
 
 
 def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, date, bool] | None:

@@ -1,0 +1,50 @@
+"""Decides whether a statement that was sent is outdated: whether a verdict, a right or an amount differs."""
+
+from __future__ import annotations
+
+from msgspec import json
+
+from garant.client.billing.statements import Statement, StatementChange
+from garant.money import format_amount
+from shared.terms.credit_periods import split_credit_id
+
+_Result = tuple[str, bool]
+"""A verdict, a right or an amount, and whether it is under review."""
+
+
+def summarize(statement: Statement) -> str:
+    """The results that the customer relies on, as JSON. The summary leaves out what moves on by itself, such
+    as the invoice that deducts a credit. It is stored, so a new format would outdate every statement."""
+    results: dict[tuple[str, str, str, str], _Result] = {}
+    for figures in statement.subscriptions:
+        id, uptime = figures.subscription, figures.year or figures.quarter or figures.uptime
+        if uptime and uptime.met is not None:
+            verdict = "met" if uptime.met else "missed"
+            results["uptime", id, uptime.period, ""] = verdict, uptime.is_under_review
+        if right := figures.termination:
+            results["termination", id, "", ""] = "granted", right.is_under_review
+    for response in statement.responses:
+        for kind, deadline in (("response", response), ("resolution", response.resolution)):
+            if deadline and deadline.outcome in ("late", "missed", "waiting"):
+                verdict = "waiting" if deadline.outcome == "waiting" else "missed"
+                results[kind, response.subscription or "", response.ticket, ""] = verdict, False
+    for credit in statement.credits:
+        id, cause, name = split_credit_id(credit.credit)
+        # A year's credit appears on all twelve statements once it is granted. That corrects none of them.
+        is_judged_later = credit.is_of_month and cause == "uptime" and ("uptime", id, name, "") not in results
+        if credit.total and not is_judged_later:
+            amount = format_amount(credit.total)
+            results[f"{cause}-credit", id, name, credit.currency] = amount, credit.is_under_review
+    return json.encode(list(results.items())).decode()
+
+
+def find_changes(sent: str, present: str) -> list[StatementChange]:
+    """The differences between two summaries. A deadline that was still running had no verdict to correct."""
+    old, new = ({tuple(key): result for key, result in json.decode(text)} for text in (sent, present))
+    changes = []
+    for key in old | new:
+        before, after = old.get(key, [None, False]), new.get(key, [None, False])
+        if before != after and before[0] != "waiting":
+            fields = zip(StatementChange.model_fields, (*key, *before, *after), strict=True)
+            changes.append(StatementChange(**dict(fields)))
+    return changes

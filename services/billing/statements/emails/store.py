@@ -1,0 +1,84 @@
+"""Stores the statements that were sent, and queues the accounts whose statements may have changed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from datetime import date
+from typing import Any
+
+from sqlalchemy import Connection, Engine, Row, func, select, update
+
+from services.billing.customers.email_switches import STATEMENTS_CHECKED, lock_switches
+from services.billing.tables import change_log, counters, sent_statements, statement_checks, subscriptions
+from shared.database import insert_missing, read_transaction, upsert, upsert_all, write_transaction
+from shared.requests.billing.customer_emails import ChooseStatements
+
+_sent, _log = sent_statements.c, change_log.c
+_POSITIONS = select(
+    select(counters.c.last).filter_by(name=STATEMENTS_CHECKED).scalar_subquery(),
+    *(select(end(_log.sequence)).scalar_subquery() for end in (func.min, func.max)),
+)
+_NEEDS_DECISION = (_sent.outdated_at > 0) & _sent.requested_at.is_(None)
+
+
+def remember_statement(engine: Engine, account: str, month: date, summary: str, now: int) -> None:
+    """Keeps the first summary of a month, as support keeps the first email."""
+    row = {"account": account, "month": month, "summary": summary, "sent_at": now}
+    with write_transaction(engine) as connection:
+        lock_switches(connection)
+        if insert_missing(connection, sent_statements, [row]):
+            _queue_checks(connection, [account], now)  # it may have changed while it was typeset
+
+
+def queue_changed_accounts(engine: Engine, now: int) -> None:
+    """Follows the change log. Where the log cannot tell, as after an upgrade or a restore, all are queued."""
+    with read_transaction(engine) as connection:
+        seen, first, last = connection.execute(_POSITIONS).one()
+    if seen == last:
+        return
+    accounts = select(subscriptions.c.account).distinct()
+    with write_transaction(engine) as connection:
+        lock_switches(connection)
+        if seen is not None and first - 1 <= seen < last:
+            changed = subscriptions.c.subscription.in_(select(_log.subscription).where(_log.sequence > seen))
+            has_any = select(_sent.account).where(_sent.account == subscriptions.c.account).exists()
+            _queue_checks(connection, connection.scalars(accounts.where(changed, has_any)), now)
+        else:
+            _queue_checks(connection, connection.scalars(accounts), now, asks_support=True)
+        upsert(connection, counters, {"name": STATEMENTS_CHECKED, "last": last})
+
+
+def count_outdated(connection: Connection) -> tuple[int, int]:
+    """How many statements wait for a decision, and when the latest of them became outdated (ms)."""
+    count, at = connection.execute(
+        select(func.count(), func.max(_sent.outdated_at)).where(_NEEDS_DECISION)
+    ).one()
+    return count, at or 0
+
+
+def decide_corrections(
+    connection: Connection, chosen: ChooseStatements, now: int, *, send: bool
+) -> Sequence[Row[Any]]:
+    """Queues or dismisses the corrections of the chosen statements, and returns their rows. A dismissed
+    correction can still be sent, by naming both its account and its month."""
+    lock_switches(connection)
+    is_open = _NEEDS_DECISION
+    if chosen.outdated_by is not None:
+        is_open &= _sent.outdated_at <= chosen.outdated_by
+    elif send and chosen.account and chosen.month:
+        is_open = _sent.changes.is_not(None) & _sent.requested_at.is_(None)
+    if chosen.account:
+        is_open &= _sent.account == chosen.account
+    if chosen.month:
+        is_open &= _sent.month == date.fromisoformat(f"{chosen.month}-01")
+    at = now if send else None
+    decided = update(sent_statements).where(is_open).values(outdated_at=at, requested_at=at, problem=None)
+    rows = connection.execute(decided.returning(sent_statements)).all()
+    if send:  # ahead of the accounts that only wait to be compared
+        _queue_checks(connection, {row.account for row in rows}, now, next_attempt_at=0)
+    return rows
+
+
+def _queue_checks(connection: Connection, accounts: Iterable[str], now: int, **more: object) -> None:
+    rows = [{"account": account, "due_at": now, "next_attempt_at": now} | more for account in accounts]
+    upsert_all(connection, statement_checks, rows)

@@ -1,0 +1,46 @@
+"""The sent statements that are outdated, with the buttons that send or dismiss their corrections."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from fastapi.responses import Response
+
+from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_STATEMENTS, SEND_CORRECTIONS
+from garant.time import format_instant
+from services.console.access.people import Role
+from services.console.pages.paging import cut_page
+from services.console.staff.request import StaffRequest
+from services.console.staff.screen import Screen
+from shared.figures.month_wording import name_period
+
+SCREEN = Screen("statements", position=2, shortcut="", parent="customers")
+
+_PAGE = 50
+
+
+@SCREEN.get()
+def show(request: StaffRequest, after: str = "") -> Response:
+    """A page of outdated statements, each with what has changed."""
+    statements = request.billing.call(LIST_OUTDATED_STATEMENTS, after=after, limit=_PAGE + 1)
+    statements, more = cut_page(statements, _PAGE, lambda last: {"after": last.statement})
+    request.customers.read_names(statement.account for statement in statements)
+    return request.render(
+        "outdated.html",
+        statements=statements,
+        more=more,
+        is_first_page=not after,
+        shown_at=format_instant(request.now),
+        name_period=name_period,
+    )
+
+
+@SCREEN.post("/{action}", Role.BILLING)
+def decide(request: StaffRequest, action: Literal["send", "dismiss"]) -> Response:
+    """Sends or dismisses one correction or all, except those that have changed since the page was shown."""
+    body = {name: request.form.values.get(name) for name in ("account", "month", "outdated_by")}
+    endpoint = SEND_CORRECTIONS if action == "send" else DISMISS_CORRECTIONS
+    count = len(request.billing.call(endpoint, body=body).statements)
+    return request.redirect(
+        "/statements", request.locale.text(f"done_{action if count else 'none'}", n=count)
+    )
