@@ -153,7 +153,8 @@ def test_a_preview_promises_no_credit_note_for_what_is_forfeited(capsys):
     preview = preview_partition(story.projection, [corrected(*OUTAGE, "down")], story.now)
     print_credits(preview)
     text = capsys.readouterr().out
-    assert "subscription ended, forfeited" in text
+    assert "subscription ended, forfeited, but refunded as far as an invoice had room" in text
+    assert preview.credited == {"S-1"}
     assert "credit note" not in text
     assert credits_as_json(preview)["credits"][0]["at_end"] == "forfeited"
 

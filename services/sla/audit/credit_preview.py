@@ -135,8 +135,9 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def credited(self) -> set[str]:
-        """The subscriptions that would get more credit, which needs no claim and is not forfeited."""
-        return {one.subscription for one in self.changes if one.pays_more}
+        """The subscriptions that would get more credit, which needs no claim. Forfeiting credit counts too,
+        because billing refunds what an earlier invoice had room for."""
+        return {change.subscription for change in self.changes if replace(change, forfeits=False).pays_more}
 
     @property
     def totals(self) -> list[CurrencyTotal]:
