@@ -19,7 +19,7 @@ from services.billing.credits.api.credits import credit_routes
 from services.billing.credits.api.ledger import ledger_routes
 from services.billing.credits.api.review import review_routes
 from services.billing.credits.claims.api import claim_routes
-from services.billing.credits.holds.api import decline_routes
+from services.billing.credits.holds.api import credit_review_routes, decline_routes
 from services.billing.customers.api import customer_routes, vat_routes
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.api import seller_routes
@@ -82,6 +82,7 @@ def build_api(
         credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone),
         decline_routes(engine, clock),
+        credit_review_routes(engine),
         customer_routes(engine, clock),
         customer_email_routes(engine, clock),
         taken_id_routes(engine),
@@ -97,5 +98,5 @@ def build_api(
         log_activity(api, engine, activity, clock, subscriptions, invoices, credit_notes),
     ):
         api.include_router(routes, dependencies=needs_token)
-    add_portal_routes(api, portal_routes(engine, rules, clock))
+    add_portal_routes(api, portal_routes(engine, rules, clock), credit_review_routes(engine))
     return api

@@ -143,7 +143,9 @@ async def _run(
     projection = open_projection(config, snapshot, clock(), settings.silent_after_ms)
     consumer = EventConsumer(kafka, projection, snapshot, settings.save_every_s, clock)
     written = TextWatcher(home / "status.texts")
-    writer = PageWriter(projection, consumer, written, folder, clock)
+    results = LatestResults(kafka, clock, projection.note_declaration)
+    monitors = MonitorWatch(engine, projection, results, clock)
+    writer = PageWriter(projection, consumer, written, folder, clock, monitors.mark_breaches)
     ca_file = None if settings.webhook_ca_file is None else str(settings.webhook_ca_file)
     rules = AddressRules(
         settings.webhook_allow_http,
@@ -166,10 +168,8 @@ async def _run(
     token = service_token(TOKEN, settings.token, home)
     turns = PublishingTurns(consumer, engine, lambda: written.database_away)
     events = EventPublisher(kafka, clock, turns.take)
-    results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
     locations = LocationViews(projection, HeardLocations(kafka, "garant-status-locations"))
-    monitors = MonitorWatch(engine, projection, results, clock)
     replica = JournalReplica()
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
@@ -200,7 +200,7 @@ async def _run(
         account_routes(replica, clock, signer, name_target, read_spans),
         unconfirmed_routes(consumer, replica, monitors, clock),
         late_fact_routes(replica),
-        consequence_routes(replica, clock),
+        consequence_routes(replica, clock, read_spans),
         report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets, name_target),
@@ -226,7 +226,9 @@ async def _run(
     )
     add_portal_routes(api, portal_evidence_routes(builder, signer, config.url))
     dispatcher = Dispatcher(engine, clock)
-    alerts = AlertDispatcher(engine, projection, replica, budgets, settings.console_url, clock)
+    alerts = AlertDispatcher(
+        engine, projection, replica, budgets, settings.console_url, clock, monitors.spans_until_now
+    )
     support = SupportClient(
         settings.support_url,
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),

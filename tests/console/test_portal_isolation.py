@@ -65,6 +65,7 @@ APIS = {
         "GET /credits": "account",
         "GET /credits/{credit}": "credit",
         "POST /credits/{credit}/claim": "credit",
+        "GET /credit-reviews": "account",
         "GET /statements": "account",
         "GET /statements/{month}": "month",
         "GET /statements/{month}/pdf": "month",
@@ -88,7 +89,7 @@ SIGN_IN_API = {
     "POST /portal/accounts/{account}/tickets",  # it takes a session
 }
 WIRED = {
-    "billing": ["portal_routes", "statements"],
+    "billing": ["credit_review_routes", "portal_routes", "statements"],
     "status": ["account_budget_routes", "account_routes", "portal_evidence_routes"],
     "support": ["portal_ticket_routes", "sign_in_routes"],
 }

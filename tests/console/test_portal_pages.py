@@ -14,6 +14,7 @@ from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
+from services.status.unconfirmed.downtime import ReportedSpan
 from shared.locales.locale import LANGUAGES
 from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api
@@ -108,9 +109,11 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
 
 
 @contextmanager
-def figures_of(story, clock):
+def figures_of(story, clock, spans=()):
     api, replica = new_api("status"), replica_of(story)
-    add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
+    add_portal_routes(
+        api, account_routes(replica, clock, read_spans=lambda: spans), account_budget_routes(replica, clock)
+    )
     api.include_router(account_routes(replica, clock))  # for the console
     with serve_api(api, "status"):
         yield
@@ -165,6 +168,20 @@ def test_a_month_of_a_yearly_promise_shows_the_year_so_far(services, read):
         present, earlier = read("/"), read("/months/2026-11")
     assert all(words in present for words in ("2026 so far", "Promised per year", "allowed this year"))
     assert all(words in earlier for words in ("Assessed per year", "2026 to month end 99.861%"))
+
+
+def test_a_year_has_its_own_times_and_expects_no_credit_for_an_unconfirmed_outage(services, read):
+    outage = "2026-11-10 08:00", "2026-11-10 13:00"
+    story = other_terms.subscribed(other_terms.promise(other_terms.uptime(period="year")))
+    story.observe("2026-11-09 00:00", NOW, outage)
+    with figures_of(story, services.clock):
+        confirmed = read("/")
+    with figures_of(story, services.clock, [ReportedSpan("app", *map(instant, outage), ["kuma"])]):
+        unconfirmed = read("/")
+    assert "Downtime, 2026 5 h 2026: Time without measurements (8 days) is left out." in confirmed
+    assert "expected to earn" in confirmed
+    assert "expected to earn" not in unconfirmed
+    assert "SLA breached · Under review" in unconfirmed
 
 
 def test_a_late_fact_shows_in_its_month_and_in_the_month_that_it_was_recorded(services, read):

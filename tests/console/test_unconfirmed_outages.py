@@ -34,6 +34,8 @@ def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(ol
     assert (credit["status"], credit["review"]) == ("held", "unconfirmed")
     explained = garant_in(installation)("explain", credit["credit"])
     assert "because: reported by Uptime Kuma from kuma" in " ".join(explained.split()), explained
+    olga.goto(f"/customers/{name}")
+    expect(olga.get_by_text("Under review:")).to_be_visible()
     olga.goto(f"/credits/{credit['credit']}")
     expect(olga.get_by_text("Downtime reported by Uptime Kuma (location kuma).")).to_be_visible()
     olga.get_by_role("link", name="Confirm or correct them").click()
@@ -50,3 +52,4 @@ def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(ol
     olga.get_by_role("button", name="Confirm the selected outages").click()
     expect(olga.get_by_text("Outages confirmed: 1.")).to_be_visible()
     assert STATUS.get("/unconfirmed-outages", target=name) == []
+    eventually(lambda: "Under review:" not in olga.request.get(f"/customers/{name}").text())

@@ -238,6 +238,7 @@ CLAIM_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/claims", list[Cre
 LIST_CLAIMS = Endpoint("GET", "/subscriptions/{subscription}/claims", list[ClaimResponse])
 LIST_HELD_CREDITS = Endpoint("GET", "/held", list[HeldCreditResponse])
 GET_CREDIT_REVIEWS = Endpoint("GET", "/accounts/{account}/credit-reviews", CreditReviews)
+GET_OWN_REVIEWS = Endpoint("GET", "/portal/accounts/{account}/credit-reviews", CreditReviews)
 RELEASE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/releases", list[CreditResponse])
 RELEASE_CREDITS = Endpoint("POST", "/releases", ReleasedResponse)
 DECLINE_CREDITS = Endpoint("POST", "/declines", DeclinedResponse)

@@ -38,6 +38,7 @@ from services.status.alerts.termination_alerts import TerminationWatch
 from services.status.alerts.ticket_alerts import find_ticket_alerts
 from services.status.alerts.ticket_events import UrgentTicket
 from services.status.history.projection import PageProjection
+from services.status.unconfirmed.downtime import ReportedSpan
 from shared.database import Clock, lock_name, write_transaction
 
 log = structlog.get_logger()
@@ -61,11 +62,12 @@ class AlertDispatcher:
         budgets: BudgetBook,
         console_url: str,
         clock: Clock,
+        read_spans: Callable[[], Sequence[ReportedSpan]] = list,
     ) -> None:
         self._engine, self._projection, self._clock = engine, projection, clock
         self._replica, self._budgets, self._console_url = replica, budgets, console_url
         self._budget_watch = BudgetWatch(replica, budgets)
-        self._termination_watch = TerminationWatch(replica)
+        self._termination_watch, self._read_spans = TerminationWatch(replica), read_spans
         self.quarantine = QuarantineWatch()
         self._checkpoints: Checkpoints = {}
 
@@ -102,6 +104,7 @@ class AlertDispatcher:
         except Exception as error:  # tickets need none of it
             log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
         tickets = dict(state.journal.urgent_tickets)
+        self._termination_watch.note_spans(self._read_spans)
         await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
 
     def _events_read(self) -> int:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from garant.client.billing.credits import CreditReviews
 from garant.client.support.staff_alerts import MAX_LISTED, AlertedRight, TerminationRightsGained
 from garant.events import EmittedEvent, MonthClosed
 from services.sla.figures.consequences import recent_months, termination_right
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_credits
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached
+from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.unconfirmed.reviews import mark_review, without_doubts
 
 
 class TerminationWatch:
@@ -20,7 +24,12 @@ class TerminationWatch:
         self._replica = replica
         self._settled: int | None = None
         """The replica's generation, while all its rights are known to be alerted."""
+        self._spans: Sequence[ReportedSpan] | None = ()
         replica.listen(self._note_entry)
+
+    def note_spans(self, read_spans: Callable[[], Sequence[ReportedSpan]]) -> None:
+        """Reads the downtime that rests on monitors alone, if the next search for alerts needs it."""
+        self._spans = None if self._settled == self._replica.generation else read_spans()
 
     def _note_entry(self, _history: History, _entry: object, emitted: Sequence[EmittedEvent]) -> None:
         if any(isinstance(one, MonthClosed) and one.may_terminate for one in emitted):
@@ -28,10 +37,10 @@ class TerminationWatch:
 
     def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
         """One for all subscriptions, with the latest right of each. Raises Unavailable."""
-        if self._settled == self._replica.generation:
+        if self._settled == self._replica.generation or self._spans is None:
             return
         with self._replica.reading() as histories:
-            if not (gained := dict(_find_new_rights(histories.values(), now, checkpoints))):
+            if not (gained := dict(_find_new_rights(histories.values(), self._spans, now, checkpoints))):
                 self._settled = self._replica.generation
                 return
         latest = {(one.account, one.subscription): one for one in gained.values()}
@@ -44,7 +53,7 @@ class TerminationWatch:
 
 
 def _find_new_rights(
-    histories: Iterable[History], now: int, checkpoints: Checkpoints
+    histories: Iterable[History], spans: Sequence[ReportedSpan], now: int, checkpoints: Checkpoints
 ) -> Iterator[tuple[tuple[str, str], AlertedRight]]:
     """The recent rights of subscriptions that have not ended, each with the key of its checkpoint."""
     for history in histories:
@@ -60,4 +69,12 @@ def _find_new_rights(
                     and now < view.window_end
                     and (right := termination_right(view, month))
                 ):
+                    # Billing is about to hold each of these credits that rests on a gap in monitoring.
+                    held = [
+                        f"{name}/uptime/{credit.name}"
+                        for credit, granted in granted_credits(view)
+                        if granted.total
+                    ]
+                    if certain := without_doubts(history, name, spans, CreditReviews(held=held)):
+                        right = mark_review(right, termination_right(certain, month) is None)
                     yield key, AlertedRight(account=subscription.account, subscription=name, right=right)

@@ -19,7 +19,7 @@ from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.evidence.signer import Signer
 from services.status.unconfirmed.downtime import ReportedSpan
-from services.status.unconfirmed.reviews import review_month, without_doubts
+from services.status.unconfirmed.reviews import review_consequences, review_month, without_doubts
 from shared.clock import Clock
 from shared.web.api import AnyId
 
@@ -89,14 +89,28 @@ def account_routes(
     return routes
 
 
-def consequence_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
+def consequence_routes(
+    replica: JournalReplica, clock: Clock, read_spans: _ReadSpans = _no_spans
+) -> APIRouter:
     """For the console's page of a customer."""
-    routes = APIRouter(tags=["figures"])
+    routes, reported = APIRouter(tags=["figures"]), Depends(read_spans)
 
     @routes.get("/accounts/{account}/consequences")
-    def list_consequences(account: AnyId) -> list[Consequences]:
+    def list_consequences(
+        account: AnyId, held: _Credits, released: _Credits, spans: Sequence[ReportedSpan] = reported
+    ) -> list[Consequences]:
         """A customer's rights to terminate, and credits that came to nothing, in the last twelve months."""
-        return read_consequences(replica, account, clock())
+        now, reviews = clock(), CreditReviews(held=held, released=released)
+        with replica.reading() as histories:
+            found = {shown.subscription: shown for shown in read_consequences(replica, account, now)}
+            for number, ids in replica.ids_of(account).items():
+                for name in ids.subscriptions:
+                    if certain := without_doubts(histories[number], name, spans, reviews):
+                        shown = found.get(
+                            name, Consequences(subscription=name, termination=None, zero_credits=[])
+                        )
+                        found[name] = review_consequences(histories[number], shown, certain, now)
+        return list(found.values())
 
     return routes
 

@@ -22,6 +22,7 @@ from services.sla.projections.measures.availability import (
     availability_between,
     month_bounds,
 )
+from services.sla.projections.measures.periods import period_bounds
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER, Timeline
 from services.status.history.conditions import (
@@ -201,7 +202,8 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
     spans = availability_between(view, start, end)
     until = _counted_until(timelines, fresh_since, now)
     counted = counted_spans(view, spans, until)
-    return _mark_corrected(history, view, judge_month(view, spans, counted, month, now.today, until, until))
+    judged = judge_month(view, spans, counted, month, now.today, until, until)
+    return _mark_corrected(history, view, _add_period_figure(history, view, counted, judged, until))
 
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
@@ -286,6 +288,7 @@ def _count(
     while month <= now.today:
         judged = judge_month(view, spans, counted, month, now.today, until, settled)
         figure = _mark_start(history, view, counted, month_bounds(view, month)[0], judged.figure)
+        judged = _add_period_figure(history, view, counted, judged, until)
         months[month] = _mark_corrected(history, view, replace(judged, figure=figure))
         month = calendar.next_month(month)
     history.days, history.months, history.settled_until = days, months, settled
@@ -310,6 +313,16 @@ def _mark_start(
         return figure
     before = figure_between(view, spans, calendar.month_of(view.subscription.starts_on), start, end)
     return replace(figure, before_start_ms=before.unmeasured_ms)
+
+
+def _add_period_figure(
+    history: ComponentHistory, view: SubscriptionView, spans: list[Span], month: Month, until: int
+) -> Month:
+    if month.quarter is None:
+        return month
+    start, end = period_bounds(view, month.month)
+    figure = figure_between(view, spans, month.month, start, min(end, until))
+    return replace(month, period_figure=_mark_start(history, view, spans, start, figure))
 
 
 def _mark_corrected(history: ComponentHistory, view: SubscriptionView, month: Month) -> Month:

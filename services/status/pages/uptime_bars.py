@@ -56,7 +56,11 @@ def shown_values(component: Component) -> tuple[object, ...]:
         (one.day, one.over, one.corrected, _shown_figure(one.figure)) for one in days[-1:]
     ]
     current += [
-        (replace(one, figure=Figure(0), uncounted_ms=bool(one.uncounted_ms)), _shown_figure(one.figure))
+        (
+            replace(one, figure=Figure(0), period_figure=None, uncounted_ms=bool(one.uncounted_ms)),
+            _shown_figure(one.figure),
+            one.period_figure and _shown_figure(one.period_figure),
+        )
         for one in months[:1]
     ]
     return replace(component, as_of=None, days=days[:-1], months=months[1:]), current

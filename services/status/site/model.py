@@ -144,6 +144,10 @@ class Month(Struct, frozen=True):
     by_requests: bool = False
     has_windows: bool = False
     length: PeriodLength = "quarter"
+    period_figure: Figure | None = None
+    """How the whole quarter or year was spent, in the month that has its verdict."""
+    is_unconfirmed: bool = False
+    """Whether the period is breached, and has downtime that only untrusted monitors have reported."""
 
 
 class ConditionChange(Struct, frozen=True):

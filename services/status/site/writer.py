@@ -56,9 +56,10 @@ class PageWriter:
         written: TextWatcher,
         folder: Path,
         clock: Clock,
+        mark_breaches: Callable[[Site], Site] = lambda site: site,
     ) -> None:
         self._projection, self._consumer, self._written = projection, consumer, written
-        self._folder, self._clock = folder, clock
+        self._folder, self._clock, self._mark_breaches = folder, clock, mark_breaches
         self._pages = PageFolder(folder, projection.config.language)
         self._wake = asyncio.Event()
         self._changed_at: float | None = None
@@ -158,7 +159,7 @@ class PageWriter:
         texts = self._written.texts
         language = texts.brand.default_language(self._projection.config.language)
         site = self._projection.site(self._clock(), texts.incidents, texts.maintenance, language)
-        site = site.with_brand(texts.brand)
+        site = self._mark_breaches(site).with_brand(texts.brand)
         if texts.brand.zone and not self._projection.state.terms.accepted:
             site = replace(site, zone=texts.brand.zone)  # figures follow with the first terms
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)

@@ -13,16 +13,23 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from garant.client.billing.credits import CreditReviews
-from garant.client.status.account_month import Outage, SubscriptionMonth, TerminationRight, Uptime
+from garant.client.status.account_month import (
+    Consequences,
+    Outage,
+    SubscriptionMonth,
+    TerminationRight,
+    Uptime,
+)
 from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.account_month import subscription_month
-from services.sla.figures.consequences import period_key
+from services.sla.figures.consequences import period_key, recent_months
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import clip
 from services.sla.projections.measures.credit_keys import granted_credits
+from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.spans import merge_overlaps, overlay
 from services.sla.projections.measures.subscriptions import all_targets
 from services.status.history.target_history import TargetHistory
@@ -64,8 +71,9 @@ def without_doubts(
         ):
             whole_ms = measured_time(judged, excluded_is_up(promise)) + judged.unmeasured_ms
             met = reaches_uptime(whole_ms, judged.down_ms, promise.target_percent)
-            longer = {closed.figures.length: replace(judged, unmeasured_ms=0, met=met)}
-            changes = longer if closed.figures.longer else {"unmeasured_ms": 0, "met": met}
+            changes: dict[str, object] = {"unmeasured_ms": 0, "met": met}
+            if closed.figures.longer:
+                changes = {closed.figures.length: replace(judged, **changes)}
             closed.figures = replace(closed.figures, **changes)
     return certain
 
@@ -102,6 +110,23 @@ def review_month(
         "termination": shown.termination and mark_review(shown.termination, certain.termination is None),
     }
     return shown.model_copy(update=marked)
+
+
+def review_consequences(
+    history: History, shown: Consequences, view: SubscriptionView, now: int
+) -> Consequences:
+    """Returns `shown` with the recent periods, and the right, that differ in the `view` without doubts."""
+    periods, right = {}, None
+    for month in (month for month in recent_months(now, view.zone) if has_window(view, month)):
+        figures = subscription_month(history, history.subscriptions[shown.subscription], month, now)
+        figures = review_month(history, figures, view, month, now)
+        right = figures.termination or right
+        if judged := figures.year or figures.quarter or figures.uptime:
+            periods[judged.period] = judged.is_under_review
+    doubted = [period for period, is_under_review in periods.items() if is_under_review]
+    return shown.model_copy(
+        update={"termination": right or shown.termination, "periods_under_review": doubted}
+    )
 
 
 def _review_uptime(shown: Uptime | None, certain: Uptime | None) -> Uptime | None:

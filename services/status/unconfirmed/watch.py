@@ -10,12 +10,14 @@ import asyncio
 from collections import Counter
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Engine, select
 
 from garant.client.conditions import ConditionCase
 from garant.events import TargetConfigured
 from garant.time import MINUTE, SECOND
 from services.status.history.projection import PageProjection
+from services.status.site.model import Month, Site
 from services.status.tables import lone_votes
 from services.status.targets.latest_results import LatestResults, Results
 from services.status.unconfirmed.downtime import (
@@ -24,6 +26,7 @@ from services.status.unconfirmed.downtime import (
     find_reported_spans,
     leave_out_corrected,
 )
+from shared.calendar import day_start, period_containing
 from shared.clock import Clock
 from shared.conditions.declarations import Finding
 from shared.database import insert_missing, read_transaction, write_transaction
@@ -47,6 +50,13 @@ def judge_votes(
     recent = [(at, one.outcome) for at, one in votes if one.slot > max(since + patience, now - patience)]
     monitors = sorted({at for at, outcome in recent if outcome == "down"})
     return since, monitors, any(outcome == "up" for _, outcome in recent)
+
+
+def _mark_breach(month: Month, spans: list[ReportedSpan], zone: str) -> Month:
+    period = period_containing(month.month, month.length)
+    start, end = day_start(period.first, zone), day_start(period.end, zone)
+    is_touched = any(span.starts_at < end and start < span.ends_at for span in spans)
+    return replace(month, is_unconfirmed=is_touched and (month.quarter or month).met is False)
 
 
 class MonitorWatch:
@@ -91,6 +101,17 @@ class MonitorWatch:
         """The downtime that rests on monitors alone, by the votes that were read last. Needs no database."""
         # The caller computes its figures a moment later, when a lasting outage has grown.
         return find_reported_spans(self._projection.state, self._lone, self._clock() + MINUTE)
+
+    def mark_breaches(self, site: Site) -> Site:
+        """Returns the public page with a mark on each breach that includes unconfirmed downtime."""
+        state, components = self._projection.state, dict(site.components)
+        spans = list(leave_out_corrected(find_reported_spans(state, self._lone), state.targets))
+        for config in self._projection.config.components:
+            own = [span for span in spans if span.target in config.targets]
+            if own and (component := components.get(config.id)):
+                months = tuple(_mark_breach(month, own, site.zone) for month in component.months)
+                components[config.id] = replace(component, months=months)
+        return replace(site, components=components)
 
     async def read_unconfirmed(self) -> list[ReportedSpan]:
         """Returns the downtime that rests on monitors alone, and that nobody has confirmed or corrected."""

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 FOR_OUTSIDERS = {"POST /zammad"}
 IN_EVERY_SERVICE = ("garant/client/activity.py", "garant/client/batch.py")
-ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "statement_routes")
+ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "credit_review_routes", "statement_routes")
 
 
 def name_route(method, path):

@@ -65,6 +65,14 @@ def test_a_year_that_can_still_be_met_is_not_called_breached_in_january():
     assert 'yearly SLA: <span class="below">below SLA so far' in render(site, "index.html")
 
 
+def test_the_verdict_on_a_year_has_the_downtime_and_the_gap_of_that_year():
+    gap = state("2026-09-01 00:00", "unmeasured"), state("2026-09-21 00:00", "up")
+    site = page_under(promising(period="year"), *outage("2026-08-02 10:00", 600), *gap).at(NOW)
+    assert "</span> (no data for 20 days)" in " ".join(render(site, "index.html").split())
+    year = render(site, COMPONENT).partition('<th scope="row">2026 ')[2].partition("<tr>")[0]
+    assert " ".join(year.split()).endswith("<td>10 h<td>20 days")
+
+
 def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
     terms = promising(period="quarter")
     site = page_under(terms, *outage("2026-08-02 10:00", 600), *outage("2026-10-02 10:00", 600)).at(NOW)

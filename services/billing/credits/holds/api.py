@@ -23,6 +23,13 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
         returns the ids of the credits that it wrote off."""
         return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
 
+    return routes
+
+
+def credit_review_routes(engine: Engine) -> APIRouter:
+    """The route shows only the ids of an account's own credits, so the portal has it, too."""
+    routes = APIRouter(tags=["credits"])
+
     @routes.get("/accounts/{account}/credit-reviews")
     def show_reviews(account: AnyId) -> CreditReviews:
         """Lists the credits that are held because of their evidence, or were released in spite of it."""

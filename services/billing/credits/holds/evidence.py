@@ -16,14 +16,14 @@ def read_credit_reviews(connection: Connection, account: str) -> CreditReviews:
     """The account's latest credits whose evidence is in doubt, and those that staff have released in spite of
     unconfirmed outages. The other holds, such as a daily limit, doubt an amount and not its evidence."""
     entry, mark = ledger_entries.c, unconfirmed_credits.c
-    is_own = entry.subscription.in_(select(subscriptions.c.subscription).filter_by(account=account))
-    reviews = connection.execute(UNDER_REVIEW.where(is_own).order_by(entry.sequence))
+    own = select(subscriptions.c.subscription).filter_by(account=account)
+    reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
     held = [review.credit for review in reviews if review.reason in ("unconfirmed", "unmeasured")]
     query = (
         select(entry.credit)
         .join_from(releases, ledger_entries, releases.c.through_entry == entry.sequence)
         .join(unconfirmed_credits, (mark.credit == entry.credit) & (mark.revision == entry.revision))
-        .where(is_own)
+        .where(releases.c.subscription.in_(own))
         .order_by(entry.sequence)
     )
     released = [credit for credit in connection.scalars(query) if credit not in held]

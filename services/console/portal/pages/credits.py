@@ -5,6 +5,8 @@ Billing is asked first, and refuses another account's credit: only then is anyth
 
 from __future__ import annotations
 
+from functools import partial
+
 from fastapi import APIRouter
 from fastapi.responses import Response
 
@@ -17,6 +19,7 @@ from garant.client.billing.portal import (
 )
 from services.console.portal.customer_request import CustomerRequest
 from services.console.portal.pages.lists import After, read_list, read_with_account
+from services.console.portal.pages.month import read_own_month
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
@@ -38,7 +41,9 @@ def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> R
     """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
     record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
     request.add_texts("credits")
-    values = add_explanation(request, record, after, may_wait=True)
+    values = add_explanation(
+        request, record, after, may_wait=True, read_month=partial(read_own_month, request)
+    )
     return request.render("credits/explanation.html", **values)
 
 
@@ -53,7 +58,7 @@ def show(request: CustomerRequest, credit: str) -> Response:
         account=account,
         has_ended=ends_on is not None and ends_on <= request.today,
         history=_history(record),
-        **add_explanation(request, record),
+        **add_explanation(request, record, read_month=partial(read_own_month, request)),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date
 from typing import Annotated
 
@@ -9,6 +10,8 @@ from fastapi import APIRouter, Path
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
+from garant.client import RequestRefused
+from garant.client.billing.credits import GET_OWN_REVIEWS
 from garant.client.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS
 from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
 from garant.client.status.budgets import LIST_PORTAL_BUDGETS
@@ -34,12 +37,20 @@ def show_month(request: CustomerRequest, month: MonthName) -> Response:
     return _render(request, date.fromisoformat(f"{month}-01"))
 
 
+def read_own_month(request: CustomerContext, month: str) -> AccountMonth | None:
+    """The figures of the contact's account in a month such as "2027-01", with what is under review."""
+    reviews = {}
+    with suppress(RequestRefused):  # while billing is away, the status service decides by what it knows
+        reviews = dict(request.billing.call(GET_OWN_REVIEWS, *request.own_ids()))
+    return ask_status(request, GET_PORTAL_MONTH, month, **reviews)
+
+
 def _render(request: CustomerContext, month: date) -> Response:
     today = request.today
     name, is_present = f"{month:%Y-%m}", month == month_of(today)
     if month > today:
         raise HTTPException(404)
-    own_month = request.start(lambda: ask_status(request, GET_PORTAL_MONTH, name))
+    own_month = request.start(lambda: read_own_month(request, name))
     own_budgets = request.start(lambda: ask_status(request, LIST_PORTAL_BUDGETS) if is_present else None)
     own_account = request.start(lambda: request.billing.call(GET_OWN_ACCOUNT, *request.own_ids()))
     own_credits = request.start(lambda: request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids()))

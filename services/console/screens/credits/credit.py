@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import NamedTuple
 
 from fastapi.responses import Response
@@ -11,6 +12,7 @@ from garant.client.billing.credits import (
     DECLINE_CREDITS,
     END_CREDIT_LINK,
     GET_CREDIT,
+    GET_CREDIT_REVIEWS,
     SETTLE_CREDIT,
     ClaimResponse,
     CreditRecordResponse,
@@ -19,6 +21,7 @@ from garant.client.billing.credits import (
 from garant.client.billing.portal import OwnEntry
 from garant.client.billing.transfers import RETRY_TRANSFERS
 from garant.client.reading import takes_json
+from garant.client.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
@@ -32,6 +35,7 @@ from services.console.screens.credits.screen import SCREEN, address_of, read_rea
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import period_dates
+from shared.web.refusals import ignore_refusal
 
 _EVIDENCE_WAIT_S = 5.0
 
@@ -40,7 +44,16 @@ _EVIDENCE_WAIT_S = 5.0
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
     """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
     record = request.billing.call(GET_CREDIT, credit)
-    return request.render("explanation.html", **add_explanation(request, record, after, may_wait=True))
+    read_month = partial(_read_month, request, record.account)
+    values = add_explanation(request, record, after, may_wait=True, read_month=read_month)
+    return request.render("explanation.html", **values)
+
+
+def _read_month(request: RequestContext, account: str, month: str) -> AccountMonth | None:
+    with ignore_refusal(404):
+        reviews = dict(request.billing.call(GET_CREDIT_REVIEWS, account))
+        return request.status.call(GET_ACCOUNT_MONTH, account, month, **reviews)
+    return None
 
 
 @SCREEN.get("/{credit:path}/evidence")
@@ -97,7 +110,7 @@ def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
         granted_on=local_date(parse_instant(record.booked_at), request.zone),
         left=format_amount(parse_amount(record.open) + parse_amount(record.written_off)),
         link=None if link is None else link_address(request.console, link.number),
-        **add_explanation(request, record),
+        **add_explanation(request, record, read_month=partial(_read_month, request, record.account)),
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any
+from typing import Any, Protocol
 
 import msgspec
 from msgspec import Struct
@@ -14,6 +14,7 @@ from msgspec import Struct
 from garant.client.billing.credits import CreditRecordResponse
 from garant.client.billing.portal import OwnCreditRecord
 from garant.client.reading import takes_json
+from garant.client.status.account_month import AccountMonth
 from garant.events import Credit, TargetStateChanged
 from garant.events.codec import decode_credit
 from garant.money import format_amount
@@ -26,6 +27,7 @@ from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
+from shared.calendar import local_date
 from shared.locations.monitors import REPORTED_BY
 from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale
@@ -208,6 +210,18 @@ def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
     )
 
 
+class _MonthReader(Protocol):
+    def __call__(self, month: str, /) -> AccountMonth | None: ...
+
+
+def _is_right_under_review(found: Explanation | None, read_month: _MonthReader) -> bool:
+    if not (found and found.figures and found.figures.may_terminate):
+        return False
+    month = read_month(f"{local_date(found.ends_at - 1, found.zone):%Y-%m}")
+    rights = {figures.subscription: figures.termination for figures in month.subscriptions} if month else {}
+    return (right := rights.get(found.credit.subscription)) is not None and right.is_under_review
+
+
 @takes_json
 def add_explanation(
     request: PageContext,
@@ -215,9 +229,10 @@ def add_explanation(
     after: int = 0,
     *,
     may_wait: bool = False,
+    read_month: _MonthReader = lambda _: None,
 ) -> dict[str, Any]:
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
-    are more steps than the `after` that the browser already has."""
+    are more steps than the `after` that the browser already has. `read_month` gives a customer's month."""
     explanations: CreditExplanations = request.request.app.state.explanations
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
@@ -240,6 +255,7 @@ def add_explanation(
         "granted_uptime": found and found.as_granted.get("uptime_percent"),
         "granted_down_ms": found and found.as_granted.get("down_ms"),
         "reporters": _list_reporters(found) if found else [],
+        "is_right_under_review": request.unless_away(lambda: _is_right_under_review(found, read_month)),
         "over_limit": OVER_LIMIT,
         "evidence": task.found.evidence if task.found else [],
         "timeline": task.found and draw_timeline(request, task.found),

@@ -12,7 +12,7 @@ from fastapi.responses import Response
 from msgspec import UNSET, Struct, UnsetType
 from starlette.exceptions import HTTPException
 
-from garant.client.billing.credits import LIST_CREDITS
+from garant.client.billing.credits import GET_CREDIT_REVIEWS, LIST_CREDITS
 from garant.client.billing.customers import GET_CUSTOMER
 from garant.client.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
 from garant.client.billing.statements import LIST_STATEMENTS
@@ -42,6 +42,7 @@ from services.console.screens.customers.address import describe_vat
 from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, month_of
+from shared.figures.month_wording import name_period
 from shared.locales.postal_address import format_address
 from shared.user_input.countries import country_names, list_missing_parts
 
@@ -122,6 +123,7 @@ def show(request: StaffRequest, account: str) -> Response:
             )
         )
         statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
+        reviews = billing.call(GET_CREDIT_REVIEWS, account, unless=_MISSING)
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
         contacts = _or_empty(support.call(LIST_CONTACTS, account=account, unless=_MISSING))
@@ -135,7 +137,7 @@ def show(request: StaffRequest, account: str) -> Response:
     with Batch(request, request.status) as status:
         wait_for_budgets = status.call(LIST_ACCOUNT_BUDGETS, account, unless=NO_BUDGETS)
         late_facts = _or_empty(status.call(LIST_LATE_FACTS, account, unless=NO_BUDGETS))
-        notes = _or_empty(status.call(LIST_CONSEQUENCES, account, unless=NO_BUDGETS))
+        notes = _or_empty(status.call(LIST_CONSEQUENCES, account, unless=NO_BUDGETS, **dict(reviews() or {})))
         measuring = status.call(GET_MEASURING, unless=_MISSING, target=named) if targets else dict
     down = _read_down(request, named) if targets else []
 
@@ -172,6 +174,7 @@ def show(request: StaffRequest, account: str) -> Response:
         lacks_budgets=budgets is None and any(one.targets for one in subscriptions),
         wording=BudgetWording(request.locale.language),
         notes={one.subscription: one for one in notes()},
+        name_period=name_period,
         late_facts=late_facts(),
         credits=credits(),
         invoices=invoices(),
