@@ -137,7 +137,11 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
 
 def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
     """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
-    claim, the customer must have made one. The original author and date of the claim cannot be recovered."""
+    claim, the customer must have made one. The original author and date of the claim cannot be recovered.
+
+    If a release caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
+    count as the customer's delay, which can make the credit lapse.
+    """
     c, claim = ledger_entries.c, claims.c
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
     needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
@@ -146,11 +150,15 @@ def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
         claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
     )
     if connection.execute(needing.where(~accepted.exists())).first() is not None:
+        released = select(releases).filter_by(subscription=event.subscription, credit=event.credit)
+        was_released = released.filter_by(released_at=at).exists()
+        booked = select(func.min(c.booked_at)).where(*_of_credit(event.subscription, event.credit))
+        asked_at = connection.scalar(booked.where(was_released)) or at
         connection.execute(
             insert(claims).values(
                 subscription=event.subscription,
                 credit=event.credit,
-                asked_on=local_date(at, accepted_terms(connection).zone),
+                asked_on=local_date(asked_at, accepted_terms(connection).zone),
                 reason="approved before the database was restored",
                 accepted=True,
                 author="restore",

@@ -3,6 +3,7 @@ database."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from math import inf
 from typing import NamedTuple
@@ -29,12 +30,14 @@ def add_owed(
     entries: Iterable[LedgerEntry],
     due_at: Mapping[str, int],
     invoices: Iterable[InvoiceRoom],
+    transferred: Iterable[tuple[str, int]] = (),
 ) -> list[CreditBalance]:
     """Returns one subscription's balances with `owed`: what its invoices would have deducted of each
     forfeiting credit, had the credit been usable from `due_at` (ms) on, and the customer has not got.
 
     The reason for the delay does not matter. Credits that do not forfeit take no room, because an invoice
-    deducts them last.
+    deducts them last. The amounts that are `transferred` to another billing system, by credit, get room
+    first, because that system may have paid them without having reported it yet.
     """
     rooms = sorted(invoices)
 
@@ -54,12 +57,16 @@ def add_owed(
             received[entry.credit] += entry.amount
     for id, amount in received.items():
         take_room(id, amount)
-    owed = {
-        credit.credit: take_room(credit.credit, credit.open + credit.written_off)
+    unpaid = {
+        credit.credit: credit.open + credit.written_off
         for credit in sorted(credits, key=lambda credit: credit.held or credit.incomplete)
         if credit.review != "unpromised" and not credit.is_unclaimed
     }
-    return [replace(balance, owed=owed.get(balance.credit, Amount(0))) for balance in balances]
+    owed = Counter[str]()
+    for id, amount in (*transferred, *unpaid.items()):
+        if id in unpaid:
+            owed[id] += take_room(id, min(amount, unpaid[id] - owed[id]))
+    return [replace(balance, owed=Amount(owed[balance.credit])) for balance in balances]
 
 
 def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list[WriteOff]:
