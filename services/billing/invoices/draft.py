@@ -103,6 +103,8 @@ class InvoiceDraft(Struct, frozen=True):
     """The part of `held` that will be written off even if staff release it."""
     is_last: bool = False
     """Whether the subscription ends before another billing period begins."""
+    may_lapse: bool = False
+    """Whether the invoice leaves credit that the terms forfeit at the subscription's end."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -162,13 +164,9 @@ def draft_invoice(
         total += rounding
     carried_over = Amount(available - deducted - price_changes_left)
     draft = InvoiceDraft(subscription, term[0], term[1], currency, tuple(lines), Amount(total), carried_over)
-    if not draft.is_final:
-        return draft
     forfeiting = {one.credit: one.open for one in credits if one.forfeits and one.open > 0}
-    forfeited = Amount(
-        sum(forfeiting.values()) + sum(one.amount for one in lines if one.credit in forfeiting)
-    )
-    return replace(draft, carried_over=Amount(carried_over - forfeited), forfeited=forfeited)
+    left = sum(forfeiting.values()) + sum(line.amount for line in lines if line.credit in forfeiting)
+    return replace(draft, may_lapse=left > 0)
 
 
 def round_payable(total: int, currency: str, *, to_5_cents: bool = False) -> Amount:

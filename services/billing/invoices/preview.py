@@ -78,7 +78,7 @@ def preview_for_parties(
     return structs.replace(
         draft,
         is_last=True,
-        carried_over=Amount(draft.carried_over + draft.forfeited - forfeited),
+        carried_over=Amount(draft.carried_over - forfeited),
         forfeited=forfeited,
         held_forfeited=Amount(sum(min(lapsing[credit.credit], credit.open) for credit in held)),
     )

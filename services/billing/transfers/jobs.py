@@ -19,7 +19,7 @@ from sqlalchemy import Connection, Engine, Row, func, insert, select, union_all,
 from garant.client.billing.customers import SWISS
 from garant.errors import InvalidRequest
 from garant.money import Amount, format_amount
-from garant.time import Instant
+from garant.time import DAY, Instant
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
@@ -63,6 +63,12 @@ from shared.locales.locale import LANGUAGES, Locale
 from shared.terms.credit_periods import credit_day, read_period
 
 log = structlog.get_logger()
+
+_OVERDUE_MS = 7 * DAY
+_OVERDUE = (
+    "the subscription has ended, and no document is known to have paid this credit; if none has, issue a "
+    "credit note in your billing system, and then settle the credit with the document's number"
+)
 
 
 def plan_transfers(
@@ -247,6 +253,9 @@ def transfer_credits(
             if awaited and isinstance(connector, RationsReads):
                 due_at = connector.next_invoice_at(line, now) if awaited == "invoice" else None
                 wait_ms = wait_for_invoice(due_at, now)
+            is_overdue = ends_at is not None and now - max(ends_at, transfer.changed_at) > _OVERDUE_MS
+            if awaited == "invoice" and is_overdue and not _forfeits(engine, line):
+                problem = problem or _OVERDUE
             if awaited != "write-off":
                 told = {"written": transfer.amount, "unanswered": None}
         except SystemUnreachable as error:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from sqlalchemy import insert
+from sqlalchemy import event, insert
 
 from garant.money import format_amount
 from garant.time import DAY, parse_instant
@@ -21,7 +21,7 @@ from tests.billing.credits.test_write_offs import LOST, OTHER, issue_on, write_o
 from tests.billing.helper import CREDIT, ON_BOTH, credit
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller
-from tests.billing.transfers.test_connectors import spreadsheet, transfer  # noqa: F401
+from tests.billing.transfers.test_connectors import ACCEPTED, spreadsheet, transfer, webhook  # noqa: F401
 from tests.billing.transfers.test_credits_only import CREDITS_ONLY, LOW
 
 
@@ -170,6 +170,59 @@ def test_another_system_issues_a_credit_note_for_the_owed_part_only(billing, spr
     assert (write_off(billing, CREDITS_ONLY), billing.open_amounts()) == (["30.00"], {CREDIT: "0.00"})
 
 
+async def test_a_credit_note_that_was_asked_for_keeps_its_room(billing, webhook):  # noqa: F811
+    billing.start(term="month", price="100.00", starts_on="2025-12-01")
+    billing.cancel("2026-01-01")
+    billing.book(credit("100.00", **LOST), LOW)
+    billing.book(credit("70.00", period="2025-10", **LOST))
+    await webhook.transfer(ACCEPTED)
+    billing.release()
+    for _ in range(2):
+        await webhook.transfer(ACCEPTED)
+        write_off(billing, CREDITS_ONLY)
+    assert webhook.amounts() == ["70.00", "30.00"]
+
+
+@pytest.mark.parametrize("terms", [LOST, {}])
+async def test_staff_are_told_of_a_line_that_no_invoice_will_deduct(billing, webhook, terms):  # noqa: F811
+    billing.start(term="month", price="100.00", starts_on="2025-10-15")
+    billing.book(credit("30.00", **terms))
+    await webhook.transfer(ACCEPTED)
+    billing.cancel("2026-01-15")
+    assert await webhook.transfer(ACCEPTED) is None
+    billing.clock.now += 7 * DAY
+    assert "issue a credit note" in await webhook.transfer(ACCEPTED)
+    assert webhook.amounts() == ["30.00"]
+
+
+@pytest.mark.parametrize(("limits", "written_off"), [(LOW, []), (None, ["100.00"])])
+def test_a_restore_does_not_take_a_hold_for_a_late_claim(billing, rules, limits, written_off):
+    billing = Restorable(billing.engine, billing.clock)
+    billing.clock.now = parse_instant("2025-12-01T05:00:00Z")
+    billing.book(credit("100.00", claim={"until": "2025-12-30"}, **LOST), limits)
+    issue_on(billing, "2025-12-01", rules)
+    billing.dump()
+    if limits:
+        billing.claim()
+    billing.clock.now += 9 * DAY
+    assert billing.release() if limits else billing.claim()
+    billing.restore()
+    billing.clock.now += 40 * DAY
+    assert write_off(billing) == written_off
+
+
+@pytest.mark.parametrize(
+    ("terms", "amount", "warns"), [(LOST, "130.00", True), (LOST, "30.00", False), ({}, "130.00", False)]
+)
+def test_an_invoice_says_that_what_carries_over_can_lapse(billing, tmp_path, terms, amount, warns):
+    move_to(billing, "CH", language="en")
+    billing.start(term="month", price="100.00", starts_on="2025-12-01")
+    billing.book(credit(amount, **terms))
+    (invoice,) = issue_on(billing, "2025-12-01", rules_with_seller(tmp_path))
+    notes = " ".join(billing.read(read_document, invoice.number).notes)
+    assert ("lapses when your subscription ends" in notes) == warns
+
+
 def write_off_as_release_0_4(billing, hundredths):
     entry = insert(ledger_entries).values(
         **{"account": "A-1", "subscription": "S-1", "credit": CREDIT, "cause": "uptime", "period": "2025-11"},
@@ -200,3 +253,13 @@ def test_what_an_earlier_release_wrote_off_is_listed_until_a_person_pays_it(bill
     assert (refunds(billing, rules), listed()) == (["5.00"], [(CREDIT, "CHF 40.00")])
     billing.settle(CREDIT, "40.00", "PAY-2")
     assert (refunds(billing, rules), listed()) == ([], [])
+
+
+def test_old_write_offs_are_not_read_again_while_nothing_changes(billing, rules):
+    issue_on(billing, "2025-12-01", rules)
+    billing.book(credit("130.00", **LOST))
+    write_off_as_release_0_4(billing, 130_00)
+    found, queries = find_conditions(billing.engine, rules, None, billing.clock), []
+    event.listen(billing.engine, "before_cursor_execute", lambda *call: queries.append(call[2]))
+    assert find_conditions(billing.engine, rules, None, billing.clock) == found
+    assert not [query for query in queries if "FROM ledger_entries" in query]

@@ -182,7 +182,8 @@ def write_invoice(
     first_day, end = _find_settled_days(draft, zone) if draft.is_final else (draft.term_start, draft.term_end)
     reference = payment_account and make_reference(payment_account, number, seller.reference_prefix)
     is_last = draft.is_last or draft.is_final
-    left, held = ("note_left", "note_held_final") if is_last else ("note_carried_over", "note_held")
+    carried_over = "note_may_lapse" if draft.may_lapse else "note_carried_over"
+    left, held = ("note_left", "note_held_final") if is_last else (carried_over, "note_held")
     notes = [
         *([locale.text("note_final", day=locale.day(draft.term_end - _DAY))] if draft.is_final else ()),
         *([locale.text("note_replaces", number=replaces)] if replaces else ()),
