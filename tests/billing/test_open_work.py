@@ -48,7 +48,7 @@ def plain_unsettled(connection, credits_only):
             changes = read_price_changes(connection, one, ledger)
             valid = list_invoices(connection, id, voided=False)
             late = [each for each in valid if not each.is_final and not one.runs_on(each.term_start)]
-        credits = _unsettled_credits(one, ledger, ended, changes, credits_only)
+        credits = _unsettled_credits(connection, one, ledger, ended, changes, credits_only)
         if credits or late:
             yield Unsettled(id, credits, late)
 
