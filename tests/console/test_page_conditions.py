@@ -17,6 +17,7 @@ from shared.conditions.declarations import group_findings
 from shared.conditions.wording import link_case
 from tests.conditions.test_declarations import DECLARED, ROOT
 from tests.console.console import form_token, new_console, sign_in
+from tests.console.test_credits import grant_credit  # noqa: F401
 from tests.databases import SetClock
 from tests.waiting import eventually
 
@@ -56,14 +57,15 @@ def target(address):
     return eventually(lambda: STATUS.get("/targets"))[0]["target"]
 
 
-def test_every_condition_shows_once_on_its_page(console, findings, target, request):
+def test_every_condition_shows_once_on_its_page(console, findings, target, request, grant_credit):  # noqa: F811
     STATUS.post("/locations", {"location": "linked", "monitor": "json"})
     request.addfinalizer(lambda: STATUS.delete("/locations/linked"))
     eventually(lambda: console.get("/locations/linked").status_code == 200)
     body = {"account": "demo", "subscription": "demo-app", "severity": "serious", "acknowledge": False}
     ticket = SUPPORT.post("/tickets", body)["ticket"]
     request.addfinalizer(lambda: SUPPORT.post(f"/tickets/{ticket}/withdraw", {}))
-    subjects = {"targets": target, "locations": "linked", "tickets": ticket}
+    credit = grant_credit()["credit"]
+    subjects = {"targets": target, "locations": "linked", "tickets": ticket, "credits": credit}
     for name, kind in KINDS.items():
         subject = subjects.get(kind.page.split("/")[1], "demo")
         findings.append((name, ConditionCase(subject=subject, value=90, detail=f"<{name}>")))

@@ -70,7 +70,7 @@ class PageConditions:
     def read(self, request: PageContext, skipped: Collection[str]) -> tuple[list[Task], bool]:
         """The page's lines, without the `skipped` conditions, and whether a newer answer is on its way."""
         path = request.request.scope["path"]
-        is_linked = any(re.fullmatch(page.format(subject="[^/]+"), path) for page in _LINKED_PAGES)
+        is_linked = any(re.fullmatch(page.format(subject=".+"), path) for page in _LINKED_PAGES)
         if request.request.method != "GET" or not is_linked:
             return [], False
         if (age := abs(request.now - self._asked_at)) >= _FRESH_MS:
