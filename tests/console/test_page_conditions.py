@@ -46,7 +46,8 @@ def clock():
 
 
 @pytest.fixture
-def console(address, tmp_path, clock):
+def console(address, installation, tmp_path, clock, monkeypatch):
+    monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
     browser = new_console(tmp_path, clock)
     sign_in(browser)
     return browser
