@@ -96,3 +96,13 @@ def test_a_location_that_calls_too_often_is_slowed_down_and_others_are_not():
     limit.check("rome")
     now[0] += 0.1
     limit.check("paris")
+
+
+def test_what_an_agent_measured_before_a_removal_still_counts_after_it():
+    known = assignments(location("paris"), location("rome"))
+    known.apply(2, 10 * MINUTE, b"shop", encode(target("shop", "paris")))
+    known.apply(3, 30 * MINUTE, b"shop", b"")
+    results = (CheckOutcome("shop", "tcp:443", "down", None, None),)
+    slots = [SentSlot(Instant(minute * MINUTE), results) for minute in (8, 10, 29, 31)]
+    assert [known.keep_own("paris", sent, 40 * MINUTE) for sent in slots] == [(), results, results, ()]
+    assert not any(known.keep_own("rome", sent, 40 * MINUTE) for sent in slots)

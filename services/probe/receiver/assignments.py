@@ -32,6 +32,8 @@ class Assignments:
         self._assigned: defaultdict[str, dict[str, TargetConfigured]] = defaultdict(dict)
         self._assigned_at: dict[str, dict[str, int]] = {}
         """For each target, since when each of its locations has had it (ms)."""
+        self._removed: dict[tuple[str, str], tuple[TargetConfigured, int, int]] = {}
+        """By location and id, each removed target and from when until when (ms) it was to be probed."""
         self._versions: dict[str, int] = {}
         self._trials: deque[tuple[int, int, TargetConfigured]] = deque()
         """The offset, the time and the event of each recent trial."""
@@ -56,6 +58,8 @@ class Assignments:
         elif name.startswith(LOCATION_KEY_PREFIX):
             self.locations.pop(name.removeprefix(LOCATION_KEY_PREFIX), None)
         else:
+            for location, since in self._assigned_at.get(name, {}).items():
+                self._removed[location, name] = self._targets[name], since - MAX_CLOCK_ERROR_MS, time_ms
             self._unassign(offset, name)
 
     def _apply_target(self, offset: int, time_ms: int, event: TargetConfigured) -> None:
@@ -119,9 +123,14 @@ class Assignments:
 
         def is_asked_for(result: CheckOutcome) -> bool:
             if target := assigned.get(result.target):
-                since = min(self._assigned_at[result.target][location], now) - MAX_CLOCK_ERROR_MS
-                if sent.slot % (target.interval_s * SECOND) or sent.slot < since:
+                if sent.slot < min(self._assigned_at[result.target][location], now) - MAX_CLOCK_ERROR_MS:
                     return False
+            elif removed := self._removed.get((location, result.target)):
+                target, since, until = removed
+                if not since <= sent.slot < until:
+                    return False
+            if target and sent.slot % (target.interval_s * SECOND):
+                return False
             target = target or trials.get(result.target)
             return target is not None and any(one.check == result.check for one in target.checks)
 
