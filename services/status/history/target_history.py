@@ -129,7 +129,9 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
     history.monitors.pop(event.at, None)
     if event.state == "down" and (monitors := find_lone_monitors(event.because)):
         history.monitors[int(event.at)] = monitors
-    if event.state == "down" and (history.last_failure is None or history.last_failure.at <= event.at):
+    # A change that takes an ending back repeats the state without its votes.
+    is_repeat = not event.because and history.timeline.states[index - 1 : index] == ["down"]
+    if event.state == "down" and not is_repeat and (history.last_failure or event).at <= event.at:
         history.last_failure = event
     return record_state(history.timeline, event.at, event.state)
 

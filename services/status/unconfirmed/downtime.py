@@ -9,6 +9,7 @@ from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 from garant.time import HOUR
+from services.sla.figures.present_timelines import lasting_until
 from services.sla.projections.measures.credit_amounts import clip
 from services.sla.projections.measures.spans import merge_overlaps, overlay
 from services.status.history.projection import ProjectionState
@@ -47,7 +48,7 @@ def find_reported_spans(state: ProjectionState, lone: LoneVotes, now: int = 0) -
 def _walk(state: ProjectionState, target: str, lone: LoneVotes, now: int) -> Iterator[ReportedSpan]:
     history, terms = state.targets[target], state.terms
     line, last = history.timeline, None  # the latest downtime, until the target is up again
-    ends = [*line.changed_at, max(line.observed_until, now)][1:]
+    ends = [*line.changed_at, lasting_until(line, now).observed_until][1:]
     for at, end, seen, causes in zip(line.changed_at, ends, line.states, history.causes, strict=True):
         if seen != "down":
             last = None if seen == "up" else last

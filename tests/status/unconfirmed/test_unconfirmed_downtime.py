@@ -260,3 +260,26 @@ def test_the_explanation_names_the_monitor_of_an_outage_that_was_confirmed_in_ti
     confirmed = corrected(at(1), at(3), "down", at=at(4))
     found, _ = explain(November(subscribed(TIERS), down(1, KUMA), up(3), confirmed).story)
     assert _list_reporters(found) == [("kuma", "Uptime Kuma")]
+
+
+def test_an_outage_keeps_its_votes_when_an_ending_is_taken_back():
+    page = page_of(down(1, KUMA), gap(2), down(2), up(3))
+    assert unconfirmed(page) == [(1, 3)]
+    assert page.projection.state.targets["app"].last_failure.because == (KUMA,)
+
+
+def test_the_explanation_names_the_monitor_although_an_ending_was_taken_back_in_the_month_before():
+    story = subscribed(TIERS).at("2026-12-01 05:00")
+    story.record(up(0), down(690, KUMA), gap(691), down(691), up(700))
+    story.at("2027-01-01 00:00").record(observed("2027-01-01 00:00"))
+    story.pass_time("2027-01-01 07:00")
+    found, _ = explain(story, "S-1/uptime/2026-12")
+    assert _list_reporters(found) == [("kuma", "Uptime Kuma")]
+
+
+@pytest.mark.parametrize(("now", "end"), [(3, 3), (500, 2)])
+def test_an_outage_lasts_until_now_only_while_its_target_is_reported(now, end):
+    """Staff can confirm only the observed time, so the review of any later time would never end."""
+    page = page_of(down(1, KUMA), observed(at(2)))
+    (span,) = find_reported_spans(page.projection.state, {}, at(now))
+    assert span.ends_at == at(end)

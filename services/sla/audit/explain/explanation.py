@@ -301,14 +301,18 @@ def _last_evidence(
     """Returns the votes of the last change to `state` at or before `at`; none if the target was up."""
     if state not in (TimelineState.DOWN, TimelineState.UNMEASURED):
         return ()
-    changes = [
-        journalled.event
+    changes = {
+        journalled.event.at: journalled.event
         for journalled in target_events
-        if isinstance(journalled.event, events.TargetStateChanged)
-        and journalled.event.at <= at
-        and journalled.event.state == _STATE[state]
-    ]
-    return max(changes, key=lambda change: change.at).because if changes else ()
+        if isinstance(journalled.event, events.TargetStateChanged) and journalled.event.at <= at
+    }
+    votes, before = tuple[events.Evidence, ...](), None
+    for _, change in sorted(changes.items()):
+        # A change that takes an ending back repeats the state without its votes.
+        if change.state == _STATE[state] and (change.because or change.state != before):
+            votes = change.because
+        before = change.state
+    return votes
 
 
 def _targets(view: SubscriptionView, start: int, end: int) -> list[str]:
