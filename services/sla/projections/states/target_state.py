@@ -338,7 +338,8 @@ def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
 
 def longest_silence(state: TargetState) -> int | None:
     """How long (ms) all voters may be silent before `end_target` is due; None if there is nothing to end."""
-    patience = _patience(state.policy.interval)
+    # The ending is dated by the interval of the last slot, and must not lie in the future.
+    patience = _patience(max(state.policy.interval, state.status.interval))
     if len(state.undecided or ()) > 1:
         return max(patience, min(state.grace_until - state.last_report_at, MAX_LAG))
     return None if state.status.state == "unmeasured" else patience

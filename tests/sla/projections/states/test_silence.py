@@ -105,3 +105,11 @@ def test_after_a_long_silence_every_location_has_its_time_to_deliver():
     for minute in (1, 2, 3):
         story.vote(minute, "d.", at=60)
     assert seconds_until_silent(story) == 906
+
+
+def test_a_shorter_interval_does_not_end_a_target_before_its_next_slot_was_due():
+    """The ending would be dated an hour ahead, and all results until then would be dropped."""
+    story = UptimeStory(declared(interval_s=3_600))
+    story.slots("uu", step=60)
+    story.record(declared(interval_s=10), T0 + 61 * MINUTE)
+    assert seconds_until_silent(story) is None
