@@ -304,6 +304,7 @@ def test_what_an_open_transaction_hides_neither_agrees_nor_is_missing(topics, pu
         publish(UPTIME_CHANGES, encode(event), 2, {"origin": origin})
     result, from_snapshot = verify(), verify("--from-snapshot")
     producer.abort_transaction(WITHIN_S)
+    del producer  # the results keep this frame in a cycle, which a later replay's `gc.freeze` makes permanent
     assert "transaction open" not in from_snapshot.stdout
     assert result.exit_code == 0, result.stdout
     assert f"uptime.changes/2 from offset {offset} on: a producer has a transaction open" in result.stdout
