@@ -82,7 +82,7 @@ def build_api(
         credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone),
         decline_routes(engine, clock),
-        credit_review_routes(engine),
+        credit_review_routes(engine, clock, rules.zone),
         customer_routes(engine, clock),
         customer_email_routes(engine, clock),
         taken_id_routes(engine),
@@ -98,5 +98,7 @@ def build_api(
         log_activity(api, engine, activity, clock, subscriptions, invoices, credit_notes),
     ):
         api.include_router(routes, dependencies=needs_token)
-    add_portal_routes(api, portal_routes(engine, rules, clock), credit_review_routes(engine))
+    add_portal_routes(
+        api, portal_routes(engine, rules, clock), credit_review_routes(engine, clock, rules.zone)
+    )
     return api

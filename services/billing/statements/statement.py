@@ -76,7 +76,7 @@ async def gather_statement(
     """The statement of the month that begins on `month`. Raises NotFound where the account had no
     subscription then, and Unavailable while the services disagree or status is away."""
     await asyncio.to_thread(_check_in_service, engine, account, month, clock())
-    reviews = await asyncio.to_thread(_read_reviews, engine, account)
+    reviews = await asyncio.to_thread(_read_reviews, engine, account, local_date(clock(), rules.zone))
     figures = await sources.fetch_figures(account, month, reviews)
     statement = await asyncio.to_thread(_add_ledger, engine, rules, figures, month, clock())
     with suppress(SupportAway):
@@ -84,9 +84,9 @@ async def gather_statement(
     return statement
 
 
-def _read_reviews(engine: Engine, account: str) -> CreditReviews:
+def _read_reviews(engine: Engine, account: str, today: date) -> CreditReviews:
     with read_transaction(engine) as connection:
-        return read_credit_reviews(connection, account)
+        return read_credit_reviews(connection, account, today)
 
 
 def _check_in_service(engine: Engine, account: str, month: date, now: int) -> None:

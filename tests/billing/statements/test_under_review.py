@@ -2,7 +2,7 @@
 
 import pytest
 
-from garant.terms import Termination
+from garant.terms import Claim, CreditTerms, Termination
 from services.billing.credits.holds.release import release_credit
 from services.billing.tables import unconfirmed_credits
 from services.status.unconfirmed.downtime import ReportedSpan
@@ -22,8 +22,8 @@ def services(billing, tmp_path_factory):
         yield services
 
 
-def subscribe(services, **promised):
-    terms = promise(uptime(termination=(Termination(1, 1),), **promised))
+def subscribe(services, claim=None, **promised):
+    terms = promise(uptime(termination=(Termination(1, 1),), **promised), credits=CreditTerms(claim=claim))
     store_terms(services.billing.engine, terms, "t")
     services.story.record(publish(terms))
     services.subscribe(started())
@@ -68,3 +68,15 @@ def test_a_year_shows_its_own_gap_and_is_under_review_while_that_holds_its_credi
 
     release(billing)
     assert "review" not in read(services.http, f"{STATEMENTS}/2026-12")
+
+
+@ON_BOTH
+def test_the_review_of_a_gap_ends_when_its_credit_can_no_longer_be_claimed(services, billing):
+    subscribe(services, Claim(30), period="year")
+    services.story.observe("2026-11-19 00:00", "2027-01-01 00:00", ("2026-12-10 08:00", "2026-12-10 09:15"))
+    services.pass_time("2027-01-01 07:00")
+    assert "This right is under review" in read(services.http, f"{STATEMENTS}/2026-12")
+
+    services.pass_time("2027-02-05 07:00")
+    assert not billing.held(), "staff have nothing to release"
+    assert "You may terminate" in read(services.http, f"{STATEMENTS}/2026-12")

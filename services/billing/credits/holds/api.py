@@ -9,6 +9,7 @@ from sqlalchemy import Engine
 from garant.client.billing.credits import CreditReviews, DeclinedResponse
 from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.holds.store import decline_credits
+from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import DeclineCredits
 from shared.web.api import AnyId
@@ -26,7 +27,7 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
     return routes
 
 
-def credit_review_routes(engine: Engine) -> APIRouter:
+def credit_review_routes(engine: Engine, clock: Clock, zone: str) -> APIRouter:
     """The route shows only the ids of an account's own credits, so the portal has it, too."""
     routes = APIRouter(tags=["credits"])
 
@@ -34,6 +35,6 @@ def credit_review_routes(engine: Engine) -> APIRouter:
     def show_reviews(account: AnyId) -> CreditReviews:
         """Lists the credits that are held because of their evidence, or were released in spite of it."""
         with read_transaction(engine) as connection:
-            return read_credit_reviews(connection, account)
+            return read_credit_reviews(connection, account, local_date(clock(), zone))
 
     return routes

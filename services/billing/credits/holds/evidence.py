@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+from datetime import date
+
 from sqlalchemy import Connection, select
 
 from garant.client.billing.credits import CreditReviews
-from services.billing.credits.sums import UNDER_REVIEW
+from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_expired
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
 _MAX_REVIEWS = 200
 """Two lists with so many ids of credits fit into the address of a request."""
 
 
-def read_credit_reviews(connection: Connection, account: str) -> CreditReviews:
+def read_credit_reviews(connection: Connection, account: str, today: date) -> CreditReviews:
     """The account's latest credits whose evidence is in doubt, and those that staff have released in spite of
     unconfirmed outages. The other holds, such as a daily limit, doubt an amount and not its evidence."""
     entry, mark = ledger_entries.c, unconfirmed_credits.c
     own = select(subscriptions.c.subscription).filter_by(account=account)
     reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
     held = [review.credit for review in reviews if review.reason in ("unconfirmed", "unmeasured")]
+    if held:  # nobody can release a credit whose claim has expired, so its review would never end
+        unclaimed = UNCLAIMED_CREDITS.c.credit
+        expired = set(connection.scalars(select(unclaimed).where(unclaimed.in_(held), is_expired(today))))
+        held = [credit for credit in held if credit not in expired]
     query = (
         select(entry.credit)
         .join_from(releases, ledger_entries, releases.c.through_entry == entry.sequence)
