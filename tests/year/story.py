@@ -1,0 +1,285 @@
+"""What happens to a vendor from November 2026 to January 2028, under the terms in terms.yaml.
+
+To extend the story, add a `Stop` to `STOPS`. Work out its credits by hand: the oracle reads the journal, so
+only these amounts show that the journal has what really happened.
+"""
+
+import re
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from datetime import date
+from pathlib import Path
+from typing import NamedTuple
+
+from cli.local.ports import HOST, free_port, port_taken
+from garant.client import STATUS, send_request
+from tests.oracle.clock import parse
+from tests.waiting import eventually
+from tests.year.installation import STAFF_ADDRESS, contact_address, page_text, to_ms
+
+
+class Customer(NamedTuple):
+    """An account with one subscription, which has the account's id. It is billed and judged by `period`."""
+
+    period: str
+    price: int
+    target: str
+    starts_on: date = date(2026, 11, 1)
+    ends_on: date = date.max
+
+
+class Stop(NamedTuple):
+    """The clock moves to `at`, people do `action`, and then everything is compared."""
+
+    at: str
+    action: Callable | None = None
+    credits: Mapping[str, str] = {}
+    """The total and the status of each credit that has changed since the last stop."""
+    credit_notes: Mapping[str, str] = {}
+    """The amount before VAT of each new credit note, by account."""
+    under_review: Sequence[str] = ()
+    """All months whose verdict is under review at this stop."""
+    outdated: Sequence[str] = ()
+    """All months whose statement waits for a correction. A month leaves this list by being sent."""
+    check: Callable | None = None
+    """Asserts what is special about this stop."""
+
+
+STARTS_AT = "2026-11-01 08:00"
+CUSTOMERS = {
+    "moser": Customer("month", 1_000, "shop"),
+    "quadri": Customer("quarter", 6_000, "shop"),
+    "yerly": Customer("year", 24_000, "shop", starts_on=date(2026, 1, 1)),
+    "lang": Customer("month", 60_000, "api", ends_on=date(2027, 9, 1)),
+}
+OUTAGES = {
+    "shop": [
+        ("2026-11-17 10:00", "2026-11-17 10:20"),
+        ("2026-12-31 22:00", "2027-01-01 04:00"),
+        ("2027-09-14 08:00", "2027-09-14 17:00"),
+        ("2027-10-30 23:00", "2027-10-31 06:00"),  # eight hours, because summer time ends
+    ],
+    "api": [("2027-07-12 06:00", "2027-07-12 16:00")],
+}
+
+
+def _commands(*commands):
+    """The action that runs these commands of `garant`."""
+    return lambda installation: [installation.garant(command) for command in commands]
+
+
+def _move_in(installation):
+    garant, terms = installation.garant, shlex.quote(str(Path(__file__).with_name("terms.yaml")))
+    address = "--street Seeweg --number 7 --postal-code 3000 --town Bern --country CH"
+    garant("settings set --company Alpenblick --country CH --currency CHF --zone Europe/Zurich --language en")
+    garant(f"terms publish {terms} --built-in-applied no")
+    garant(
+        f"seller set --name Alpenblick {address} --vat-number CHE-107.787.577 --iban CH4431999123000889012"
+    )
+    for account, customer in CUSTOMERS.items():
+        email = contact_address(account)
+        garant(f"customer put {account} --name {account.title()} {address} --email {email} --language en")
+        garant(f"contact put {account} --account {account} --address {email} --language en --notifications")
+        plan = "" if customer.period == "year" else f"--plan {customer.period}ly"
+        garant(
+            f"subscription start {account} --account {account} {plan} --target {customer.target} "
+            f"--price {customer.price} --currency CHF --term {customer.period} --language en "
+            f"--starts-on {customer.starts_on} --invoice-from {installation.now.date()}"
+        )
+
+
+def _claim_in_portal(installation):
+    installation.portal("quadri").press("/credits/quadri/uptime/2026-Q4", "Claim")
+
+
+def _wait_for_state(installation, target, state):
+    """Waits until a change to `state` is measured that is younger than the clock's last move."""
+    recently = to_ms(installation.now) - 10 * 60_000
+
+    def has_state():
+        shown = STATUS.get(f"/targets/{target}")
+        return shown["state"] == state and parse(shown["reported_at"]) > recently
+
+    eventually(has_state)
+
+
+def _cover_today(installation, target):
+    """Moser has the target for a day, so its unmeasured time is too short to hold a credit."""
+    today = installation.now.date()
+    installation.garant(f"subscription change moser {today} --target shop --target {target}")
+    installation.garant(f"subscription change moser {today.replace(day=today.day + 1)} --target shop")
+
+
+def _raise_false_alarm(installation):
+    """A monitor that is not trusted reports a target as down for two hours."""
+    setup = installation.garant("location add office --monitor json --not-trusted --silent-after 0")
+    address = re.search(r"http://\S+:(\d+)/receiver/monitor/[\w-]+", setup)
+    installation.garant("target add vpn --location office --interval 1")
+    _cover_today(installation, "vpn")
+    eventually(lambda: port_taken(int(address[1])))  # the receiver starts with the first location
+
+    def report(state):
+        eventually(lambda: send_request("POST", address[0], {"name": "vpn", "state": state}).status == 200)
+        _wait_for_state(installation, "vpn", state)
+
+    report("down")
+    installation.wait(hours=2)
+    _wait_for_state(installation, "vpn", "down")
+    report("up")
+
+
+def _correct_false_alarm(installation):
+    installation.garant(
+        "target correct vpn up --from 2027-03-09T23:00:00Z --until 2027-03-10T23:00:00Z "
+        "--reason 'false alarm' --yes"
+    )
+    installation.garant("target remove vpn --yes")
+
+
+def _remove_target_that_is_down(installation):
+    """Garant's agent finds a port closed for 45 minutes, within one hour: a full hour would publish them."""
+    installation.garant(f"target add legacy {HOST} --check tcp:{free_port()} --interval 1")
+    _cover_today(installation, "legacy")
+    _wait_for_state(installation, "legacy", "down")
+    installation.wait(minutes=45)
+    _wait_for_state(installation, "legacy", "down")
+    installation.garant("target remove legacy --yes")
+    installation.hurry_until(lambda: not STATUS.get("/accounts/moser/budgets")[0]["down_targets"])
+    installation.wait(minutes=90)  # for so long, a budget expects the measuring to resume
+
+
+def _send_correction_in_console(installation):
+    installation.console().press("/statements", "Send corrected statement")
+
+
+def _check_gap_of_the_year(installation):
+    emails = installation.emails_to(contact_address("yerly"))
+    (statement,) = (email for email in emails if "statement for December" in email.subject)
+    assert "304 days" in statement.pdf_text  # from January to October
+
+
+def _check_allowance_of_the_year(installation):
+    """Four hours are far more than January's share of the allowance, but less than the year's 525 minutes."""
+    assert "4 h 45 min left of 8 h 45 min" in page_text(installation.portal("yerly").open_page("/"))
+    assert "breached" not in page_text(installation.public_page())
+
+
+def _check_staff_know_of_correction(installation):
+    assert installation.console().open_page("/today").xpath(".//a[@href='/statements']")
+    assert any("/statements" in email.text for email in installation.emails_to(STAFF_ADDRESS))
+
+
+def _check_downtime_until_removal(installation):
+    """The clock has moved on by two hours since the removal."""
+    (budget,) = STATUS.get("/accounts/moser/budgets")
+    assert 45 <= budget["used_ms"] / 60_000 < 59
+    assert budget["down_targets"] == []
+
+
+def _check_last_invoice(installation):
+    emails = installation.emails_to(contact_address("lang"))
+    *_, invoice = (email for email in emails if email.subject.startswith("Invoice"))
+    assert "CHF 15,000.00 is under review and will be settled separately" in invoice.pdf_text
+
+
+STOPS = [
+    Stop("2026-11-01 09:00", _move_in),
+    Stop("2026-12-01 07:00"),
+    # Two hours of the outage across New Year. Yerly's credit is held, because ten months were not measured.
+    Stop(
+        "2027-01-01 07:00",
+        credits={
+            "moser/uptime/2026-12": "100.00 deducted",
+            "quadri/uptime/2026-Q4": "400.00 claimable",
+            "yerly/uptime/2026": "2400.00 held",
+        },
+        under_review=["yerly/2026-12"],
+        check=_check_gap_of_the_year,
+    ),
+    Stop(
+        "2027-01-20 09:00",
+        _claim_in_portal,
+        credits={"quadri/uptime/2026-Q4": "400.00 open"},
+        under_review=["yerly/2026-12"],
+        check=_check_allowance_of_the_year,
+    ),
+    # The other four hours give Moser the right to terminate.
+    Stop(
+        "2027-02-01 07:00",
+        _commands("credit release yerly/uptime/2026 --key gap --reason 'our own gap'"),
+        credits={
+            "moser/uptime/2027-01": "100.00 deducted",
+            "quadri/uptime/2026-Q4": "400.00 deducted",
+            "yerly/uptime/2026": "2400.00 open",
+        },
+        outdated=["yerly/2026-12"],
+        check=_check_staff_know_of_correction,
+    ),
+    Stop("2027-03-01 07:00", _commands("customer corrections send")),
+    # Together with January, a false alarm would give Moser that right again.
+    Stop("2027-03-10 09:00", _raise_false_alarm, under_review=["moser/2027-03"]),
+    Stop(
+        "2027-04-01 07:00",
+        credits={"moser/uptime/2027-03": "100.00 held", "quadri/uptime/2027-Q1": "600.00 claimable"},
+        under_review=["moser/2027-03"],
+    ),
+    Stop(
+        "2027-04-02 09:00",
+        _correct_false_alarm,
+        credits={"moser/uptime/2027-03": "0.00 withdrawn"},
+        outdated=["moser/2027-03"],
+    ),
+    Stop(
+        "2027-05-01 07:00", _send_correction_in_console, credits={"quadri/uptime/2027-Q1": "600.00 expired"}
+    ),
+    Stop("2027-06-01 07:00"),
+    Stop("2027-06-15 10:01", _remove_target_that_is_down, check=_check_downtime_until_removal),
+    Stop(
+        "2027-07-01 07:00",
+        _commands(f"subscription cancel lang {CUSTOMERS['lang'].ends_on}"),
+        credits={"moser/uptime/2027-06": "100.00 deducted"},
+    ),
+    # The daily limit holds Lang's credit over the last invoice. The terms forfeit what is left at the end.
+    Stop("2027-08-01 07:00", credits={"lang/uptime/2027-07": "15000.00 held"}, check=_check_last_invoice),
+    Stop("2027-09-01 07:00"),
+    Stop(
+        "2027-10-01 07:00",
+        _commands("credit release lang/uptime/2027-07 --key limit --reason 'the outage was real'"),
+        credits={
+            "lang/uptime/2027-07": "15000.00 deducted",
+            "moser/uptime/2027-09": "250.00 deducted",
+            "quadri/uptime/2027-Q3": "600.00 claimable",
+        },
+        credit_notes={"lang": "15000.00"},
+        outdated=["lang/2027-07", "lang/2027-08"],  # both list the credit as not yet approved
+    ),
+    # September's outage ended three hours earlier, so Moser's invoice deducted 150 too much.
+    Stop(
+        "2027-10-05 09:00",
+        _commands(
+            "target correct shop up --from 2027-09-14T12:00:00Z --until 2027-09-14T15:00:00Z "
+            "--reason 'it had recovered' --yes",
+            "credit claim quadri/uptime/2027-Q3 --key letter",
+        ),
+        credits={"moser/uptime/2027-09": "100.00 overpaid", "quadri/uptime/2027-Q3": "600.00 open"},
+        outdated=["lang/2027-07", "lang/2027-08", "moser/2027-09"],
+    ),
+    Stop(
+        "2027-11-01 07:00",
+        _commands("customer corrections send"),
+        credits={
+            "moser/uptime/2027-09": "100.00 deducted",
+            "moser/uptime/2027-10": "250.00 deducted",
+            "quadri/uptime/2027-Q3": "600.00 deducted",
+        },
+    ),
+    Stop("2027-12-01 07:00"),
+    Stop(
+        "2028-01-01 07:00",
+        credits={
+            "quadri/uptime/2027-Q4": "600.00 claimable",
+            "yerly/uptime/2026": "2400.00 deducted",
+            "yerly/uptime/2027": "2400.00 deducted",
+        },
+    ),
+]

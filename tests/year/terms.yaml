@@ -1,0 +1,31 @@
+version: first
+effective_on: 2026-01-01
+major: false
+terms:
+  zone: Europe/Zurich
+  uptime:
+    target_percent: 99.9
+    close_after_hours: 6
+    bridge_hours: 6
+    maintenance: {excluded: true, notice_hours: 48}
+    credit:
+      rule: tiers
+      tiers:
+        - {below_percent: 99.9, percent_of_fee: 10}
+        - {below_percent: 99, percent_of_fee: 25}
+    period: year  # the public page shows the base terms
+  outage: null
+  support: null
+  quota: null
+  credits: {fee: price}
+  plans:
+    monthly:
+      uptime:
+        {target_percent: base, close_after_hours: base, bridge_hours: base, maintenance: base, credit: base,
+         termination: [{missed: 2, of: 3}]}
+      credits: {fee: price, at_end: forfeited}
+    quarterly:
+      uptime:
+        {target_percent: base, close_after_hours: base, bridge_hours: base, maintenance: base, credit: base,
+         period: quarter}
+      credits: {fee: price, claim: {within_days: 30}}
