@@ -408,6 +408,16 @@ def test_a_held_credit_is_being_reviewed_and_shows_its_revisions(services, read)
     assert "limit" not in words
 
 
+@pytest.mark.usefixtures("unexplained")
+def test_a_held_credit_can_be_claimed_but_is_not_promised(services, read):
+    of_basic = {"subscription": "S-4", "account": "basic", "period": "2026-09", "rule": "none"}
+    services.billing.book(credit("900000.00", claim={"until": None}, **of_basic), DEFAULT_LIMITS)
+
+    assert "Uptime in September 2026 · Being reviewed" in read("/", "basic")
+    assert "Ready to claim · Being reviewed" in read("/credits", "basic")
+    assert "may be lowered or withdrawn" in read("/credits/S-4/uptime/2026-09", "basic")
+
+
 @pytest.mark.slow
 def test_portal_and_console_cannot_sign_and_warn_while_the_status_service_does_not(
     services, topics, tmp_path

@@ -69,6 +69,7 @@ class OwnCredit(Answer):
     incomplete: bool
     claim_until: date | None
     forfeits: bool
+    needs_release: bool = Field(default=False, description="Whether staff must still approve the credit")
 
 
 class OwnEntry(Answer):
