@@ -168,6 +168,8 @@ class _Consumer:
         ends = await _read_ends(consumer, list(by_partition)) if by_partition else {}
         for one, closed in by_partition.items():
             name = partition_name(CREDITS.name, one.partition)
+            if self._outages is not None:
+                await self._outages.mark_restated(closed)
             await asyncio.to_thread(
                 store_closed_months, self._engine, closed, name, ends[one] - 1, self._clock
             )

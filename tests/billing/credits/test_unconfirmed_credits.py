@@ -6,11 +6,13 @@ import pytest
 from fastapi import APIRouter
 
 from garant.client import STATUS
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from shared.web.support_client import SupportClient
 from tests.billing.helper import ON_BOTH, credit
 from tests.billing.restores import Restorable
 from tests.billing.transfers.test_credits_only import approved
+from tests.sla.story import close_month, corrected, november
 from tests.status.served_routes import serve_status
 from tests.waiting import until
 
@@ -69,6 +71,18 @@ async def test_without_an_answer_only_an_installation_with_a_monitor_waits(
     if has_monitors:
         await run_until(restarted, lambda: "answered 404" in restarted.problem)
         assert approved(billing) == []
+
+
+@pytest.mark.parametrize("rests", [False, True])
+async def test_a_correction_that_keeps_the_amount_can_leave_it_resting_on_a_monitor(billing, answer, rests):
+    story = november(("2026-11-10 08:00", "2026-11-10 18:00"))
+    events = {type(event).__name__: event for event in close_month(story)}
+    assert billing.book(events["CreditGranted"]) == "booked"
+    (restated,) = story.record(corrected("2026-11-10 08:00", "2026-11-10 12:00", "up"))
+    answer["rests"] = rests
+    await new_check(billing).mark_restated([restated])
+    store_closed_months(billing.engine, [restated], "sla.credits/0", -1, billing.clock)
+    assert [held.review for held in billing.held()] == ["unconfirmed"] * rests
 
 
 async def test_a_person_can_release_the_credit(billing, answer):

@@ -66,13 +66,14 @@ def store_closed_months(
     """Stores closed months with `put_closed_months`, and decides again whether their uptime credits need a
     review. A month's unmeasured time can put its credit on hold, or lift the hold."""
     closed = list(closed)
-    credits = {_credit_of(event) for event in closed if (event.longer or event).met is False}
+    credits = {credit_of_period(event) for event in closed if (event.longer or event).met is False}
     with write_transaction(engine) as connection:
         put_closed_months(connection, closed, credits_partition, credits_offset)
         update_reviews(connection, credits, clock)
 
 
-def _credit_of(event: MonthClosed) -> str:
+def credit_of_period(event: MonthClosed) -> str:
+    """The id of the uptime credit for the period that ends with this month."""
     period = period_containing(date.fromisoformat(f"{event.month}-01"), event.length).name
     return f"{event.subscription}/uptime/{period}"
 

@@ -12,12 +12,14 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 
+from msgspec import json, structs
 from sqlalchemy import Connection, Engine, delete, tuple_
 
 from garant.client.status.locations import CHECK_CREDITS
-from garant.events import Credit
+from garant.events import Credit, MonthClosed
 from garant.events.codec import decode_credit
-from services.billing.credits.holds.store import update_reviews
+from services.billing.credits.holds.store import credit_of_period, update_reviews
+from services.billing.credits.search import read_last_revisions
 from services.billing.credits.sums import UNDER_REVIEW
 from services.billing.tables import (
     MAX_IN_QUERY,
@@ -69,6 +71,20 @@ class OutageCheck:
             cleared, _ = ([], "") if self._is_away else await self.ask(credits)
             if doubtful := [one for one in credits if one not in cleared]:
                 await asyncio.to_thread(self._write, lambda connection: mark_unchecked(connection, doubtful))
+
+    async def mark_restated(self, months: Sequence[MonthClosed]) -> None:
+        """Like `mark`, for the booked credits of restated periods. A correction of other time can leave a
+        credit's amount as it is, and yet make it depend on an unconfirmed outage."""
+        missed = (month for month in months if month.revision > 1 and (month.longer or month).met is False)
+        positions = {credit_of_period(month): month.journal for month in missed}
+
+        def read_credits() -> list[Credit]:
+            with read_transaction(self._engine) as connection:
+                records = read_last_revisions(connection, positions).values()
+            return [decode_credit(json.encode(record)) for record in records]
+
+        credits = await asyncio.to_thread(read_credits) if positions else []
+        await self.mark([structs.replace(credit, journal=positions[credit.credit]) for credit in credits])
 
     async def run(self, beat: Callable[[], None]) -> None:
         """Runs until it is cancelled: asks the status service again about the credits that are held as
