@@ -262,7 +262,7 @@ STOPS = [
             "credit claim quadri/uptime/2027-Q3 --key letter",
         ),
         credits={"moser/uptime/2027-09": "100.00 overpaid", "quadri/uptime/2027-Q3": "600.00 open"},
-        outdated=["lang/2027-07", "lang/2027-08", "moser/2027-09"],
+        outdated=["lang/2027-07", "lang/2027-08", "moser/2027-09", "yerly/2027-09"],
     ),
     Stop(
         "2027-11-01 07:00",

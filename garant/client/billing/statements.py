@@ -101,12 +101,13 @@ class StatementChange(Answer):
     """A verdict, a right or an amount that is no longer what a sent statement said."""
 
     kind: str = Field(
-        description="uptime, termination, response, resolution, or a credit's cause followed by `-credit`"
+        description="uptime, downtime (of a month inside a quarter or year), termination, response, "
+        "resolution, or a credit's cause followed by `-credit`"
     )
     subscription: str
     name: str = Field(description="The period, the ticket or the start of the outage. Empty for a right")
     currency: str = Field(description="Empty unless the change is that of a credit")
-    before: str | None = Field(description="met, missed, granted or an amount. Null if there was none")
+    before: str | None = Field(description="met, missed, granted, a duration or an amount; null if none")
     under_review_before: bool
     after: str | None = Field(description="Like `before`, or `waiting` if a deadline is running again")
     under_review_after: bool

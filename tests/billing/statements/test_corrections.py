@@ -184,9 +184,11 @@ def test_the_credit_of_a_year_corrects_only_the_statement_that_judges_the_year(d
     billing.book(credit("10.00", period="2026"))
     statement = Statement.model_validate(desk.services.http.get("/accounts/A-1/statements/2026-11").json())
     (month,) = statement.subscriptions
-    for met, kinds in ((None, []), (False, ["uptime", "uptime-credit"])):
-        year = month.uptime.model_copy(update={"period": "2026", "met": met})
-        statement.subscriptions = [month.model_copy(update={"year": year})]
+    cases = (None, 0, []), (None, 60_000, ["downtime"]), (False, 60_000, ["uptime", "uptime-credit"])
+    for met, down_ms, kinds in cases:
+        uptime = month.uptime.model_copy(update={"down_ms": down_ms})
+        year = uptime.model_copy(update={"period": "2026", "met": met})
+        statement.subscriptions = [month.model_copy(update={"uptime": uptime, "year": year})]
         assert [change.kind for change in find_changes("[]", summarize(statement))] == kinds
 
 

@@ -6,6 +6,7 @@ from msgspec import json
 
 from garant.client.billing.statements import Statement, StatementChange
 from garant.money import format_amount
+from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import split_credit_id
 
 _Result = tuple[str, bool]
@@ -21,6 +22,9 @@ def summarize(statement: Statement) -> str:
         if uptime and uptime.met is not None:
             verdict = "met" if uptime.met else "missed"
             results["uptime", id, uptime.period, ""] = verdict, uptime.is_under_review
+        elif (month := figures.uptime) and month.down_ms:  # it counts towards a later verdict
+            is_doubted = any(outage.is_under_review for outage in figures.outages)
+            results["downtime", id, month.period, ""] = format_downtime(month.down_ms), is_doubted
         if right := figures.termination:
             results["termination", id, "", ""] = "granted", right.is_under_review
     for response in statement.responses:
