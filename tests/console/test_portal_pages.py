@@ -10,6 +10,7 @@ from playwright.sync_api import expect
 from sqlalchemy import event
 
 from garant.client import send_request
+from garant.terms import CreditTerms
 from services.billing.api import build_api
 from services.billing.credits.claims.store import list_claims
 from services.status.figures.account_api import account_routes
@@ -37,7 +38,7 @@ from tests.figures.replicas import replica_of
 from tests.figures.reported_story import strict_november
 from tests.sla import other_terms
 from tests.sla.other_terms import publish
-from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
+from tests.sla.story import Story, cancelled, corrected, instant, november, started, state, terms_with
 from tests.sla.support_story import answered, opened, severity
 from tests.waiting import eventually
 
@@ -168,6 +169,16 @@ def test_a_month_of_a_yearly_promise_shows_the_year_so_far(services, read):
         present, earlier = read("/"), read("/months/2026-11")
     assert all(words in present for words in ("2026 so far", "Promised per year", "allowed this year"))
     assert all(words in earlier for words in ("Assessed per year", "2026 to month end 99.861%"))
+
+
+def test_a_leaver_is_told_that_the_expected_credit_can_lapse(services, read):
+    story = other_terms.subscribed(other_terms.promise(credits=CreditTerms(at_end="forfeited")))
+    story.observe("2026-11-01 00:00", NOW, ("2026-12-10 08:00", "2026-12-10 13:00"))
+    with figures_of(story, services.clock):
+        assert "lapses" not in read("/")
+    story.record(cancelled("2027-01-01"))
+    with figures_of(story, services.clock):
+        assert "a credit lapses unless another invoice can deduct it" in read("/")
 
 
 def test_a_year_has_its_own_times_and_expects_no_credit_for_an_unconfirmed_outage(services, read):

@@ -116,6 +116,11 @@ class Budget(Figures):
     failed_requests_ms: int = Field(
         default=0, description="The part of `used_ms` that comes from failed requests and not from an outage"
     )
+    may_lapse: bool = Field(
+        default=False,
+        description="Whether the subscription is cancelled, under terms that forfeit credit which no invoice "
+        "can deduct",
+    )
 
     @property
     def is_down(self) -> bool:

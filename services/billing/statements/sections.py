@@ -99,7 +99,8 @@ class _Writer:
         why = word_termination(right, self._locale.language)
         if right.is_under_review:
             return f"{self._name(subscription)}{self._text('colon')}{why}"
-        return self._text("may_terminate", subscription=self._name(subscription), why=why)
+        text = self._text("may_terminate", subscription=self._name(subscription), why=why)
+        return text if subscription in self._statement.ending else f"{text} {self._text('continues')}"
 
     def _reserve(self, result: Uptime | Outage) -> str:
         return self._text("outcome_under_review") if result.is_under_review else ""

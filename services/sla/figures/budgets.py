@@ -82,6 +82,7 @@ class TimeBudget:
     def __init__(self, view: SubscriptionView, month: date, now: int, scenarios: Scenarios) -> None:
         present, self.promise = scenarios.present, scenarios.promise
         self.as_of, self.plan = now, view.terms_of(month).plan
+        self.forfeits = view.terms_of(month).terms.credits.at_end == "forfeited"
         self.period = view.period(month).name
         self.starts_at, period_end = period_bounds(view, month)
         self.ends_at = min(period_end, view.window_end)
@@ -228,6 +229,7 @@ class BudgetGroup:
             else None,
             outage=outage,
             failed_requests_ms=time_budget.failed_requests_ms,
+            may_lapse=time_budget.forfeits and payer.source.ends_on is not None,
         )
 
     @cached_property

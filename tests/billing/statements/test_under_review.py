@@ -55,6 +55,10 @@ def test_an_unconfirmed_outage_gives_no_firm_right_until_its_credit_is_released(
     assert "You may terminate" in text
     assert "review" not in text
 
+    assert "continues unless" in text
+    billing.cancel("2027-01-01")
+    assert "continues unless" not in read(services.http)
+
 
 def test_a_year_shows_its_own_gap_and_is_under_review_while_that_holds_its_credit(services, billing):
     subscribe(services, period="year")
