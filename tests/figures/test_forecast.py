@@ -93,9 +93,7 @@ def outcome(story, budget):
     names = [f"uptime/{budget.period}"]
     names += [f"outage/{format_instant(spans[0][0])}" for spans in outages if spans[-1][1] > begins]
     totals = {event.credit: event.total for event in own if isinstance(event, events.CreditGranted)}
-    total = sum(
-        totals.get(f"{budget.subscription}/{name}", 0) for name in names
-    )
+    total = sum(totals.get(f"{budget.subscription}/{name}", 0) for name in names)
     allowed_ms = measured_ms * (100 - Fraction(promised.target_percent)) // 100
     return allowed_ms, figures.down_ms, figures.met is False, total
 
