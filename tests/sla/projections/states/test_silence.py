@@ -7,7 +7,7 @@ import random
 from garant.time import HOUR, MINUTE, SECOND
 from services.sla.late_facts.facts import ProbeWatch
 from services.sla.projections.states.silence import SilenceWatch, end_measuring
-from services.sla.projections.states.state_codec import decode_states, encode_states
+from services.sla.projections.states.state_codec import Endings, decode_endings, decode_states, encode_states
 from tests.sla.probe_story import T0, UptimeStory, changes, declared, timeline
 
 TWO = ("zrh", "gva")
@@ -29,6 +29,14 @@ def measured(letters):
 def test_the_last_state_lasts_until_the_first_absent_slot():
     assert end(measured("uuddd")) == end(measured("uuuuu")) == [(5, "unmeasured")]
     assert end(measured("")) == end(measured("d")) == end(measured("uu?")) == []
+
+
+def test_a_snapshot_keeps_its_endings_and_each_targets_newest_slot():
+    states, endings = measured("uud").states, Endings(int(T0), 2, [b"{}"])
+    saved = encode_states(states, {}, endings)
+    assert decode_endings(saved) == endings
+    assert decode_states(saved)[0]["app"].newest_slot == T0 + 2 * MINUTE
+    assert decode_endings(encode_states(states, {})) is None
 
 
 def test_another_target_with_the_same_state_goes_on():
