@@ -116,7 +116,9 @@ async def test_where_an_invoice_may_be_lost_none_is_issued_until_somebody_gives_
             await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
     await asyncio.to_thread(align_database, topics, "billing", lost.number)
     async with run_service(topics, str(it.engine.url), tmp_path, issue_invoices=False) as service:
-        answer = await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
+        # Without the subscription, none is issued in a year in which more than two billing periods are due.
+        asked = {"through": "2025-01-01", "subscription": "S-1"}
+        answer = await first_answer(service, "POST", "/invoices", asked)
     assert answer["issued"][0] > lost.number
 
 
