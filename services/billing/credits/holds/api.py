@@ -28,7 +28,8 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
 
 def credit_review_routes(engine: Engine, clock: Clock, zone: str) -> APIRouter:
-    """The route shows only the ids of an account's own credits, so the portal has it, too."""
+    """The route that lists an account's held and released credits. It shows only ids, so it is safe for the
+    portal."""
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/accounts/{account}/credit-reviews")

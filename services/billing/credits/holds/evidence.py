@@ -11,7 +11,7 @@ from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_ex
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
 _MAX_REVIEWS = 200
-"""Two lists with so many ids of credits fit into the address of a request."""
+"""The most credit ids in each list. Both lists must fit into the URL of a request to the status service."""
 
 
 def read_credit_reviews(connection: Connection, account: str, today: date) -> CreditReviews:

@@ -135,8 +135,11 @@ async def _check_statement(
 
 
 def _recheck_at(statement: Statement, sent_at: int, now: int) -> int | None:
-    """Unless a credit changes, billing hears neither that a review has ended nor that a ticket has another
-    verdict. So it asks again: hourly during a review, and about tickets each time the email's age doubles."""
+    """When to compare the statement again (ms), or None if no further comparison is needed.
+
+    Unless a credit changes, billing is not told when a review ends or a ticket's verdict changes. So it
+    checks a review hourly (daily if a credit is held), and tickets each time the email's age doubles.
+    """
     if any(result.under_review_after for result in find_changes("[]", summarize(statement))):
         return now + (DAY if any(credit.is_under_review for credit in statement.credits) else HOUR)
     return now + max(now - sent_at, DAY) if statement.responses else None

@@ -22,7 +22,7 @@ _NEEDS_DECISION = (_sent.outdated_at > 0) & _sent.requested_at.is_(None)
 
 
 def remember_statement(engine: Engine, account: str, month: date, summary: str, now: int) -> None:
-    """Keeps the first summary of a month, as support keeps the first email."""
+    """Stores the summary of a sent statement. A repeat is ignored, because support sends only the first."""
     row = {"account": account, "month": month, "summary": summary, "sent_at": now}
     with write_transaction(engine) as connection:
         lock_switches(connection)
@@ -31,7 +31,8 @@ def remember_statement(engine: Engine, account: str, month: date, summary: str, 
 
 
 def queue_changed_accounts(engine: Engine, now: int) -> None:
-    """Follows the change log. Where the log cannot tell, as after an upgrade or a restore, all are queued."""
+    """Queues a check of the sent statements of each account that the change log names. If the log is
+    incomplete, as after an upgrade or a restore, every account is queued."""
     with read_transaction(engine) as connection:
         seen, first, last = connection.execute(_POSITIONS).one()
     if seen == last:
