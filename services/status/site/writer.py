@@ -163,13 +163,13 @@ class PageWriter:
         if texts.brand.zone and not self._projection.state.terms.accepted:
             site = replace(site, zone=texts.brand.zone)  # figures follow with the first terms
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
+        if has_everything:  # subscribers wait neither for a slow disk nor for a full one
+            self.complete_site = self.site
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)
         paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)
         if sources != self._sources:
             self._note_sources(sources)
-        if has_everything:
-            self.complete_site = self.site
         metrics.FILES_WRITTEN.inc(len(paths))
         metrics.WRITTEN_AT.set(self.site.as_of / 1_000)
         metrics.SILENT.set(self.site.silent)

@@ -37,6 +37,7 @@ class Pages:
         projection = PageProjection(load(None), wall_clock(), HOUR)
         self.consumer = EventConsumer(KafkaSettings(), projection, home / "snapshot", 60.0, wall_clock)
         self.writer = PageWriter(projection, self.consumer, self.written, self.folder, wall_clock)
+        self.site_on_disk = None
 
     def catch_up(self) -> None:
         """All events and incidents are read."""
@@ -49,7 +50,10 @@ class Pages:
 
     @asynccontextmanager
     async def writing(self) -> AsyncIterator[None]:
-        task = asyncio.create_task(self.writer.run(lambda: None))
+        def note_written() -> None:
+            self.site_on_disk = self.writer.complete_site
+
+        task = asyncio.create_task(self.writer.run(lambda: None, note_written))
         yield
         task.cancel()
         await asyncio.wait({task})
@@ -67,7 +71,7 @@ async def test_earlier_pages_stay_until_all_events_are_read(pages: Pages) -> Non
         await asyncio.sleep(0.7)
         assert (pages.front(), pages.writer.complete_site) == ("earlier", None)
         pages.catch_up()
-        await until(lambda: pages.writer.complete_site)
+        await until(lambda: pages.site_on_disk)
     assert pages.front() != "earlier"
 
 
@@ -131,7 +135,7 @@ async def test_a_folder_that_cannot_be_written_is_reported_and_tried_again(
     pages.catch_up()
     async with pages.writing():
         await until(lambda: pages.writer.failure)
-        assert pages.writer.complete_site is None
+        assert pages.writer.complete_site is not None  # subscribers are notified all the same
         (pages.folder / "en").unlink()
         await until(lambda: pages.writer.failure is None and pages.writer.complete_site)
     assert (pages.folder / "en" / "index.html").exists()
@@ -141,14 +145,14 @@ async def test_the_page_shows_the_chosen_zone_before_the_first_terms(pages: Page
     async with pages.writing():
         pages.written.replace(WrittenTexts(brand=Brand(zone="America/Chicago")))
         pages.catch_up()
-        await until(lambda: pages.writer.complete_site)
+        await until(lambda: pages.site_on_disk)
     assert LOCALES["fr"].name_zone("America/Chicago") in pages.front()
 
 
 async def test_the_page_follows_the_brand_and_says_equal_names_once(pages: Pages) -> None:
     async with pages.writing():
         pages.catch_up()
-        await until(lambda: pages.writer.complete_site)
+        await until(lambda: pages.site_on_disk)
         pages.written.replace(WrittenTexts(brand=BRAND))
         pages.writer.request_write()
         await until(lambda: 'alt="Acme"></a>' in pages.front())
