@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import ssl
 from collections.abc import Callable
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,6 +32,18 @@ class TlsServer(NamedTuple):
 
 
 CertificateSource = CertificateFile | TlsServer
+
+
+def tls_context(ca_file: Path | str | None) -> ssl.SSLContext:
+    """Python's strict default context, which trusts `ca_file` as it is now, or the system's authorities.
+    Loading them is slow, so callers share the context and must not change it. Raises OSError."""
+    source = ca_file or ssl.get_default_verify_paths().cafile
+    return _load_certificates(ca_file, source and (source, Path(source).stat().st_mtime_ns))
+
+
+@lru_cache(maxsize=256)
+def _load_certificates(ca_file: Path | str | None, _version: object) -> ssl.SSLContext:
+    return ssl.create_default_context(cafile=ca_file)
 
 
 def trusting_context(ca_file: Path | str | None) -> ssl.SSLContext:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import base64
 import os
-import ssl
-from functools import lru_cache
 from pathlib import Path
 
 from services.probe.configuration.prometheus import Header, PrometheusLocation, Secret
 from services.probe.prometheus.client import PrometheusServer, QueryFailed
+from shared.security.certificate_sources import tls_context as tls_context
 
 
 def load_server(source: PrometheusLocation) -> PrometheusServer:
@@ -46,16 +45,3 @@ def _read_secret(secret: Secret | Header, field: str) -> str:
     if not text.strip():
         raise QueryFailed(f"{field}: its {'file is empty' if secret.file else 'variable is not set'}")
     return text.strip()
-
-
-def tls_context(ca_file: str | None) -> ssl.SSLContext:
-    """Trusts the certificates in `ca_file` as it is now; None: the system's. Raises OSError.
-
-    This is Python's strict default, for the agent's own connections. Checks use `checks.web.tls`.
-    """
-    return _load_certificates(ca_file, Path(ca_file).stat().st_mtime_ns if ca_file else 0)
-
-
-@lru_cache(maxsize=256)
-def _load_certificates(ca_file: str | None, _written_at_ns: int) -> ssl.SSLContext:
-    return ssl.create_default_context(cafile=ca_file)

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-import ssl
 from collections.abc import Callable
 from itertools import accumulate
 
@@ -33,6 +32,7 @@ from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_tra
 from shared.database.leader_election import leadership
 from shared.database.queues import is_due, rest_until_work, run_queue, take_results
 from shared.runtime.failpoints import failpoint
+from shared.security.certificate_sources import tls_context
 from shared.web.retry_after import parse_retry_after
 from shared.web.webhook_signature import signed_headers
 
@@ -97,7 +97,7 @@ async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResul
     headers.update(signature.items())
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            certificates = await asyncio.to_thread(ssl.create_default_context, cafile=rules.ca_file)
+            certificates = await asyncio.to_thread(tls_context, rules.ca_file)
             async with (
                 httpcore.AsyncConnectionPool(
                     certificates, network_backend=CheckedNetwork(rules)

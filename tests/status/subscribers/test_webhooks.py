@@ -6,11 +6,13 @@ import asyncio
 import base64
 import hmac
 import json
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import httpx2 as httpx
 import pytest
@@ -180,6 +182,19 @@ async def test_tls_verifies_the_name_although_the_connection_goes_to_the_address
     strangers = await post(queued_call(receiver.url), local(receiver, ca_file=None), NOW)
     assert "certificate" in strangers.reason.lower()
     assert len(receiver.received) == 1
+
+
+async def test_calls_share_one_tls_context_until_the_authorities_change(
+    receiver: WebhookReceiver, tmp_path: Path
+) -> None:
+    (tmp_path / "other").mkdir()
+    other, rules = WebhookReceiver(tmp_path / "other"), local(receiver, ca_file=both(tmp_path, receiver))
+    with patch.object(ssl, "create_default_context", wraps=ssl.create_default_context) as create:
+        for _ in range(3):
+            assert (await post(queued_call(receiver.url), rules, NOW)).accepted
+    assert create.call_count == 1
+    both(tmp_path, other)
+    assert "certificate" in (await post(queued_call(receiver.url), rules, NOW)).reason.lower()
 
 
 # What is posted

@@ -16,6 +16,7 @@ import aiosmtplib
 
 from services.support.mail_servers.mail_login import NotEncrypted, is_this_machine
 from services.support.mail_servers.options import SmtpRelay
+from shared.security.certificate_sources import tls_context
 from shared.web.oauth import AccessToken
 
 _TLS_PORT = 465
@@ -97,4 +98,4 @@ async def _log_in_with_token(smtp: aiosmtplib.SMTP, relay: SmtpRelay, token: Acc
 
 
 async def _verifying_context(relay: SmtpRelay) -> ssl.SSLContext:
-    return await asyncio.to_thread(ssl.create_default_context, cafile=relay.ca_file)
+    return await asyncio.to_thread(tls_context, relay.ca_file)
