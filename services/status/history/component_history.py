@@ -45,7 +45,7 @@ from services.status.history.figures import (
     without_windows,
 )
 from services.status.history.maintenance import is_running
-from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
+from services.status.history.target_history import CorrectionIndex, TargetHistory, index_staff_corrections
 from services.status.site.config import ComponentConfig
 from services.status.site.model import (
     DAYS,
@@ -203,13 +203,13 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
     until = _counted_until(timelines, fresh_since, now)
     counted = counted_spans(view, spans, until)
     judged = judge_month(view, spans, counted, month, now.today, until, until)
-    return _mark_corrected(history, view, _add_period_figure(history, view, counted, judged, until))
+    judged = _add_period_figure(history, view, counted, judged, until)
+    return _mark_corrected(index_staff_corrections(history.targets), view, judged)
 
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
     """What staff corrected of the time that is shown. The same correction of several targets counts once."""
-    every = (one for target in history.targets for one in staff_corrections(target))
-    shown = (one for one in every if one.starts_at < now.at and one.ends_at > now.shown_from)
+    shown = index_staff_corrections(history.targets).between(now.shown_from, now.at)
     return tuple(sorted({Correction(one.at, history.config.id, one.starts_at, one.ends_at) for one in shown}))
 
 
@@ -281,26 +281,21 @@ def _count(
     oldest = max(now.today - timedelta(days=DAYS - 1), view.subscription.starts_on)
     tomorrow = now.today + timedelta(days=1)
     days = {day: one for day, one in history.days.items() if oldest <= day < min(changed_on, tomorrow)}
+    corrections = index_staff_corrections(history.targets)
     for day in calendar.dates(max(changed_on, oldest), tomorrow):
-        days[day] = _day(history, view, shown, day, until, settled)
+        begins, ends = calendar.day_start(day, view.zone), calendar.next_day_start(day, view.zone)
+        figure = figure_between(view, shown, calendar.month_of(day), begins, min(ends, until))
+        figure = _mark_start(history, view, shown, begins, figure)
+        days[day] = Day(day, figure, settled >= ends, any(corrections.between(begins, ends)))
     months = {m: one for m, one in history.months.items() if now.first_month <= m < changed_month}
     month, counted = max(changed_month, now.first_month), counted_spans(view, spans, until)
     while month <= now.today:
         judged = judge_month(view, spans, counted, month, now.today, until, settled)
         figure = _mark_start(history, view, counted, month_bounds(view, month)[0], judged.figure)
         judged = _add_period_figure(history, view, counted, judged, until)
-        months[month] = _mark_corrected(history, view, replace(judged, figure=figure))
+        months[month] = _mark_corrected(corrections, view, replace(judged, figure=figure))
         month = calendar.next_month(month)
     history.days, history.months, history.settled_until = days, months, settled
-
-
-def _day(
-    history: ComponentHistory, view: SubscriptionView, spans: list[Span], day: date, until: int, settled: int
-) -> Day:
-    start, end = calendar.day_start(day, view.zone), calendar.next_day_start(day, view.zone)
-    figure = figure_between(view, spans, calendar.month_of(day), start, min(end, until))
-    figure = _mark_start(history, view, spans, start, figure)
-    return Day(day, figure, settled >= end, any(is_corrected(each, start, end) for each in history.targets))
 
 
 def _mark_start(
@@ -325,9 +320,9 @@ def _add_period_figure(
     return replace(month, period_figure=_mark_start(history, view, spans, start, figure))
 
 
-def _mark_corrected(history: ComponentHistory, view: SubscriptionView, month: Month) -> Month:
+def _mark_corrected(corrections: CorrectionIndex, view: SubscriptionView, month: Month) -> Month:
     start, end = month_bounds(view, month.month)
-    return replace(month, corrected=any(is_corrected(each, start, end) for each in history.targets))
+    return replace(month, corrected=any(corrections.between(start, end)))
 
 
 def _by_month(changes: Sequence[ConditionChange], zone: str) -> dict[date, tuple[ConditionChange, ...]]:

@@ -21,12 +21,12 @@ from services.sla.projections.measures.availability import (
 from services.sla.projections.measures.credit_amounts import total_ms
 from services.sla.projections.promises import outages
 from services.status.history.target_history import (
+    CorrectionIndex,
     TargetHistory,
     causes_between,
-    is_corrected,
+    index_staff_corrections,
     is_imported,
     shown_causes,
-    staff_corrections,
     state_index,
 )
 from services.status.site.model import SHORT_GAP_MS as SHORT_GAP_MS
@@ -70,12 +70,13 @@ def without_short_gaps(
     """The spans as the list of changes has them: a condition lasts through a short gap in monitoring, unless
     staff have corrected that time. Figures still count the gap."""
     kept: list[ConditionSpan] = []
+    corrections = index_staff_corrections(targets)
     for begins, ends, condition in spans:
         is_short_gap = (
             condition is Condition.UNMEASURED
             and ends - begins <= SHORT_GAP_MS
             and ends < spans[-1][1]
-            and not any(is_corrected(one, begins, ends) for one in targets)
+            and not any(corrections.between(begins, ends))
         )
         if kept and (is_short_gap or kept[-1][2] is condition):
             kept[-1] = kept[-1][0], ends, kept[-1][2]
@@ -89,38 +90,33 @@ def condition_changes(
 ) -> list[ConditionChange]:
     """The changes at `since` or later, the oldest first. The first condition ever is a change from
     "silent"."""
+    by_age = sorted(index_staff_corrections(targets).all, key=lambda one: one.at)
+    corrected_at = {edge: int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
+    imports = [(target, CorrectionIndex(target.imported)) for target in targets if target.imported]
+
+    def make_change(at: int, condition: Condition, before: Condition) -> ConditionChange:
+        confirmed_at, causes = corrected_at.get(at, 0), set[FailureCause]()
+        for target in targets:
+            if (index := state_index(target, at)) is not None:
+                confirmed_at = max(confirmed_at, target.confirmed_at[index])
+                causes.update(target.causes[index])
+        return ConditionChange(
+            public_id(component, at, condition),
+            component,
+            at,
+            condition,
+            before,
+            confirmed_at or at,
+            shown_causes(causes) if condition is Condition.DOWN else (),
+            at in corrected_at,
+            at not in corrected_at and any(is_imported(target, at, own) for target, own in imports),
+        )
+
     return [
-        _change(component, at, condition, spans[index - 1][2] if index else Condition.SILENT, targets)
+        make_change(at, condition, spans[index - 1][2] if index else Condition.SILENT)
         for index, (at, _, condition) in enumerate(spans)
         if at >= since and condition is not Condition.SILENT
     ]
-
-
-def _change(
-    component: str, at: int, condition: Condition, before: Condition, targets: Sequence[TargetHistory]
-) -> ConditionChange:
-    confirmed_at, causes = [0], set[FailureCause]()
-    for target in targets:
-        if (index := state_index(target, at)) is not None:
-            confirmed_at.append(target.confirmed_at[index])
-            causes.update(target.causes[index])
-    corrected_at = [
-        int(each.at)
-        for target in targets
-        for each in staff_corrections(target)
-        if at in (each.starts_at, each.ends_at)
-    ]
-    return ConditionChange(
-        public_id(component, at, condition),
-        component,
-        at,
-        condition,
-        before,
-        max(confirmed_at + corrected_at) or at,
-        shown_causes(causes) if condition is Condition.DOWN else (),
-        bool(corrected_at),
-        not corrected_at and any(is_imported(target, at) for target in targets),
-    )
 
 
 def component_outages(
@@ -131,31 +127,29 @@ def component_outages(
     `down_since`: the component is down now, since then. How long that has lasted is known with the next
     report; until then it is an outage of no length.
     """
-    found = []
-    for outage in outages.find_outages(spans, False):
-        end = outage.down_spans[-1][1]
-        found.append(
-            _outage(component, outage.start, end, outage.ended, total_ms(outage.down_spans), targets)
+    corrections = index_staff_corrections(targets)
+    imports = CorrectionIndex(one for target in targets for one in target.imported)
+
+    def make_outage(start: int, end: int, ended: bool, down_ms: int) -> ComponentOutage:
+        causes = {cause for each in targets for cause in causes_between(each, start, max(end - 1, start))}
+        return ComponentOutage(
+            public_id(component, "outage", start),
+            component,
+            start,
+            end if ended else None,
+            down_ms,
+            shown_causes(causes),
+            any(corrections.between(start - 1, end + 1)),
+            any(imports.between(start, end)),
         )
+
+    found = [
+        make_outage(outage.start, outage.down_spans[-1][1], outage.ended, total_ms(outage.down_spans))
+        for outage in outages.find_outages(spans, False)
+    ]
     lasting = bool(found) and found[-1].ends_at is None
     if down_since is not None and not lasting:
         index = bisect_right(spans, down_since, key=lambda span: span[0]) - 1
         if index >= 0 and spans[index][2] is Availability.NO_DATA_SINCE_DOWN:
-            found.append(_outage(component, down_since, down_since, False, 0, targets))
+            found.append(make_outage(down_since, down_since, False, 0))
     return found
-
-
-def _outage(
-    component: str, start: int, end: int, ended: bool, down_ms: int, targets: Sequence[TargetHistory]
-) -> ComponentOutage:
-    causes = {cause for each in targets for cause in causes_between(each, start, max(end - 1, start))}
-    return ComponentOutage(
-        public_id(component, "outage", start),
-        component,
-        start,
-        end if ended else None,
-        down_ms,
-        shown_causes(causes),
-        any(is_corrected(each, start - 1, end + 1) for each in targets),
-        any(one.starts_at < end and one.ends_at > start for each in targets for one in each.imported),
-    )

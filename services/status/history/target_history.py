@@ -7,8 +7,9 @@ An event that the SLA service would reject is ignored here as well. Instants are
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
+from itertools import accumulate
 
 import msgspec
 from msgspec import Struct
@@ -174,6 +175,26 @@ def causes_between(history: TargetHistory, start: int, end: int) -> set[FailureC
     return {cause for causes in history.causes[first:last] for cause in causes}
 
 
+class CorrectionIndex:
+    """Finds corrections by their time. A target can have thousands, so no outage may go through them all."""
+
+    def __init__(self, corrections: Iterable[DowntimeCorrected]) -> None:
+        self.all = sorted(corrections, key=lambda one: one.starts_at)
+        self._starts = [one.starts_at for one in self.all]
+        self._latest_ends = list(accumulate((one.ends_at for one in self.all), max))
+
+    def between(self, start: int, end: int) -> Iterator[DowntimeCorrected]:
+        """The corrections that are about any part of [start, end)."""
+        for index in range(bisect_right(self._latest_ends, start), bisect_left(self._starts, end)):
+            if self.all[index].ends_at > start:
+                yield self.all[index]
+
+
+def index_staff_corrections(targets: Iterable[TargetHistory]) -> CorrectionIndex:
+    """The `staff_corrections` of all these targets."""
+    return CorrectionIndex(one for target in targets for one in staff_corrections(target))
+
+
 def is_corrected(history: TargetHistory, start: int, end: int) -> bool:
     """Whether a person's correction is about any part of [start, end)."""
     return any(each.ends_at > start and each.starts_at < end for each in staff_corrections(history))
@@ -185,28 +206,25 @@ def staff_corrections(history: TargetHistory) -> list[DowntimeCorrected]:
     made = [each for each in history.corrections if each.starts_at < each.ends_at]
     if not history.monitors or history.timeline.counts:
         return made
-    denials = [each for each in (*made, *history.imported) if each.state != "down"]
+    denials = CorrectionIndex(each for each in (*made, *history.imported) if each.state != "down")
     return [each for each in made if not _confirms(history, each, denials)]
 
 
-def _confirms(
-    history: TargetHistory, correction: DowntimeCorrected, denials: list[DowntimeCorrected]
-) -> bool:
+def _confirms(history: TargetHistory, correction: DowntimeCorrected, denials: CorrectionIndex) -> bool:
     line, start, end = history.timeline, correction.starts_at, correction.ends_at
     after = bisect_right(line.changed_at, start)
     until = line.changed_at[after] if after < len(line.changed_at) else line.observed_until
     is_reported = after > 0 and line.changed_at[after - 1] in history.monitors and end <= until
-    overruled = (
-        one for one in denials if one.at <= correction.at and one.starts_at < end and start < one.ends_at
-    )
+    overruled = (one for one in denials.between(start, end) if one.at <= correction.at)
     return correction.state == "down" and is_reported and not any(overruled)
 
 
-def is_imported(history: TargetHistory, at: int) -> bool:
-    """Whether a change at `at` follows from an import, and not from what was measured."""
+def is_imported(history: TargetHistory, at: int, imports: CorrectionIndex | None = None) -> bool:
+    """Whether a change at `at` follows from an import, and not from what was measured. To ask about many
+    changes, pass an index of the target's `imports`."""
     return any(
         each.starts_at <= at < each.ends_at or (at == each.ends_at and state_index(history, at) is None)
-        for each in history.imported
+        for each in (imports.between(at - 1, at + 1) if imports else history.imported)
     )
 
 

@@ -12,7 +12,7 @@ from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import DowntimeCorrected, ImportBatch
 from garant.time import MINUTE, Instant
 from services.status.history.projection import PageProjection
-from services.status.history.target_history import TargetHistory, is_corrected
+from services.status.history.target_history import CorrectionIndex, TargetHistory, index_staff_corrections
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
@@ -31,13 +31,16 @@ def import_routes(
         """Publishes history from a former monitor in this order; of two that overlap the later one counts.
         Subscribers are not notified. State the observed period as up before its outages."""
         at = now = clock()
+        corrected: dict[str, CorrectionIndex] = {}
         for one in body.corrections:
             if views.find(one.target, now) is None:
                 raise NotFound(f"no target {one.target}; `garant target list` lists them")
             if not one.starts_at < one.ends_at <= now + MINUTE:
                 raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
             history = projection.state.targets.get(one.target) or TargetHistory()
-            if is_corrected(history, one.starts_at, one.ends_at):
+            if one.target not in corrected:
+                corrected[one.target] = index_staff_corrections([history])
+            if any(corrected[one.target].between(one.starts_at, one.ends_at)):
                 raise Conflict(f"somebody has corrected {one.target} in this time; run the import again")
             # The clock of another instance may be ahead, and an outage must overrule the period around it.
             at = max([at, *(earlier.at for earlier in history.imported[-1:])])

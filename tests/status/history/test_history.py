@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import cProfile
 from datetime import date
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ import pytest
 
 from garant.client.status.maintenance import Phase
 from garant.client.status.targets import Condition
-from garant.events import Evidence, TargetsObserved, TargetStateChanged
+from garant.events import DowntimeCorrected, Evidence, TargetsObserved, TargetStateChanged
 from garant.events.codec import encode
 from garant.events.origin import Origin
 from garant.events.terms import terms_event
@@ -444,3 +445,19 @@ def test_the_cause_is_other_only_if_nothing_says_more() -> None:
     for errors, cause in (((None, "timeout"), FailureCause.TIMEOUT), ((None,), FailureCause.OTHER)):
         page = shop(state("2026-11-20 00:00", "up"), down("2026-11-20 10:00", *errors))
         assert page.component("2026-11-20 10:01").outages[0].causes == (cause,)
+
+
+@pytest.mark.parametrize(("stated", "imported"), [("down", False), ("unmeasured", False), ("down", True)])
+def test_the_work_grows_only_in_proportion_to_corrected_outages(stated: Any, imported: bool) -> None:
+    def count_calls(outages: int) -> int:
+        page = shop()
+        for number in range(outages):
+            start = instant(instant("2026-11-10 00:00") + number * 10 * MINUTE)
+            end = instant(start + MINUTE)
+            page.record(down(start, "reported by Gatus"), TargetStateChanged("app", end, "up", end, ()))
+            page.record(DowntimeCorrected("app", start, end, stated, "why", "olga", end, imported))
+        with cProfile.Profile() as profile:
+            page.at("2026-11-20 00:00")
+        return sum(function.callcount for function in profile.getstats())
+
+    assert count_calls(200) < 4 * count_calls(50)
