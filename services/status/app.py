@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -92,9 +91,6 @@ from shared.web.support_client import SupportClient
 log = structlog.get_logger()
 
 _DATABASE_RETRY_S = 2.0
-_THREADS = 32
-"""So many that the pages are written while every other part waits for the database or Kafka. Python's default
-on one core is five."""
 
 
 async def serve(
@@ -137,7 +133,6 @@ async def _run(
     home: Path,
     clock: Clock,
 ) -> None:
-    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     heartbeat, database_ready = Heartbeat("consumer"), asyncio.Event()
     folder, snapshot = settings.folder_path(home).absolute(), settings.snapshot_path(home)
     projection = open_projection(config, snapshot, clock(), settings.silent_after_ms)

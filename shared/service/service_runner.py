@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import structlog
@@ -21,6 +22,9 @@ _STOP_S = 15
 """How long tasks may take to stop."""
 _FINISH_S = 10
 """How long requests may still take then."""
+_THREADS = 32
+"""So many that a task sends its alert or shows that it is live while all other tasks compute or wait.
+Python's default on one core is five."""
 
 Task = Coroutine[Any, Any, None]
 """What runs beside the others for as long as the service does."""
@@ -39,6 +43,7 @@ async def run_service(
     `startup_tasks` may end without stopping the service. `connection` is None where the service has no
     KafkaConnection. Raises DatabaseUnusable, and the exception with which a task ended.
     """
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     stop_requested = asyncio.Event()
     on_stop_signal(lambda _: stop_requested.set())
     running = {"http": asyncio.create_task(serve_http(wrap_api(config.name, api), address))}

@@ -26,8 +26,8 @@ MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examp
 def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> APIRouter:
     """They show nothing that the customer may not see."""
     routes = APIRouter(prefix="/accounts/{account}/statements", tags=["statements"])
-    # Those who wait for the typesetter must not take all the threads that the consumer needs, too.
-    typesetting = asyncio.Semaphore(1)
+    # Those who wait for figures or the typesetter must not take all the threads that the consumer needs, too.
+    gathering, typesetting = asyncio.Semaphore(4), asyncio.Semaphore(1)
 
     @routes.get("")
     def list_statements(account: AnyId) -> list[ListedStatement]:
@@ -44,7 +44,8 @@ def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, cl
     async def show_statement(account: AnyId, month: MonthName) -> Statement:
         """Shows the figures of a statement. The answer is 503 while it would be incomplete."""
         first_day = date.fromisoformat(f"{month}-01")
-        return await gather_statement(engine, rules, sources, account, first_day, clock)
+        async with gathering:
+            return await gather_statement(engine, rules, sources, account, first_day, clock)
 
     @routes.get("/{month}/pdf", response_class=Response)
     async def show_statement_pdf(
