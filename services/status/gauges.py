@@ -20,6 +20,7 @@ from services.status import metrics
 from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
+from services.status.runtime.pauses import with_pauses
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 
@@ -27,7 +28,6 @@ Series = Mapping[tuple[str, ...], float]
 """The values of a gauge, by the values of its labels."""
 
 _EVERY_S = 5.0
-_TARGETS_AT_ONCE = 500
 
 
 async def keep_gauges(
@@ -50,7 +50,7 @@ async def keep_gauges(
         except Unavailable:
             groups = None
         if groups is not counted:
-            for gauge, series in budget_series(groups).items():
+            for gauge, series in (await asyncio.to_thread(budget_series, groups)).items():
                 _replace_series(shown, gauge, series)
         counted = groups
         metrics.FIGURES_AVAILABLE.set(groups is not None)
@@ -62,9 +62,7 @@ async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms:
     the public page at each scrape."""
     found: dict[tuple[str, ...], float] = {}
     state = projection.state
-    for number, name in enumerate(views.perhaps_not_up(now_ms), 1):
-        if number % _TARGETS_AT_ONCE == 0:
-            await asyncio.sleep(0)
+    async for name in with_pauses(views.perhaps_not_up(now_ms)):
         view = views.find(name, now_ms)
         if view is None or view.since is None or view.condition is Condition.UP:
             continue

@@ -113,13 +113,17 @@ class JournalReplica:
                 )
 
     @contextmanager
-    def reading(self) -> Iterator[Mapping[int, History]]:
+    def reading(self, patience_s: float = -1) -> Iterator[Mapping[int, History]]:
         """The histories by their partition, which must not be changed. Entries and other readers wait until
-        the block ends. Raises Unavailable."""
+        the block ends. Raises Unavailable, also after waiting for `patience_s`, if that is given."""
         if self.problem is not None:
             raise Unavailable(f"Customers' figures are not available: {self.problem}. Try again in a minute.")
-        with self._lock:
+        if not self._lock.acquire(timeout=patience_s):
+            raise Unavailable("Customers' figures are being computed. Try again in a minute.")
+        try:
             yield {number: projection.history for number, projection in sorted(self._projections.items())}
+        finally:
+            self._lock.release()
 
     def ids_of(self, account: str) -> Mapping[int, AccountIds]:
         """What an account has, by journal partition. Call it within `reading`."""

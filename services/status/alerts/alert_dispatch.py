@@ -2,12 +2,13 @@
 
 The checkpoints, the alert and its webhook calls are one transaction, in which instances take turns. While
 there is nothing new, the checkpoints in memory answer, and the database is left alone.
+Each kind is computed in a thread of its own and before that transaction, so a slow kind holds up no other.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 import structlog
@@ -36,17 +37,18 @@ from services.status.alerts.recent_outages import TargetOutages, find_recent_out
 from services.status.alerts.target_alerts import find_target_alerts
 from services.status.alerts.termination_alerts import TerminationWatch
 from services.status.alerts.ticket_alerts import find_ticket_alerts
-from services.status.alerts.ticket_events import UrgentTicket
 from services.status.history.projection import PageProjection
+from services.status.runtime.pauses import with_pauses
 from services.status.unconfirmed.downtime import ReportedSpan
-from shared.database import Clock, lock_name, write_transaction
+from shared.database import Clock, lock_name, read_transaction, write_transaction
 
 log = structlog.get_logger()
 
 _CHECK_EVERY_S = 1.0
 _LOOK_EVERY = 10
 """Without an event, every tenth check is a look: budgets are used up as time passes."""
-_TARGETS_AT_ONCE = 200
+_PATIENCE_S = 1.0
+"""How long a kind of alert waits for the kind before it, so that they usually arrive in order."""
 
 _Finder = Callable[[Checkpoints], Iterable[Finding]]
 
@@ -70,6 +72,7 @@ class AlertDispatcher:
         self._termination_watch, self._read_spans = TerminationWatch(replica), read_spans
         self.quarantine = QuarantineWatch()
         self._checkpoints: Checkpoints = {}
+        self._searches: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, is_up_to_date: Callable[[], bool], gather_s: float, beat: Callable[[], None]) -> None:
         """Runs until it is cancelled or the database fails. What happens within `gather_s` is one alert."""
@@ -83,7 +86,7 @@ class AlertDispatcher:
                     await asyncio.sleep(gather_s)
                 seen, checks = self._events_read(), 0
                 if is_up_to_date():
-                    await self.dispatch()
+                    await self.dispatch(_PATIENCE_S)
             await asyncio.sleep(_CHECK_EVERY_S)
 
     def start(self) -> None:
@@ -92,28 +95,18 @@ class AlertDispatcher:
             note_first_start(connection, self._clock())
             self._checkpoints = read_checkpoints(connection)
 
-    async def dispatch(self) -> None:
-        """Queues the alerts that are due. Raises DBAPIError."""
+    async def dispatch(self, patience_s: float | None = None) -> None:
+        """Queues the alerts that are due. A kind that takes longer than `patience_s` goes on in the
+        background, and later calls skip it until it is done. Raises DBAPIError."""
         state, now, targets = self._projection.state, self._clock(), list[TargetOutages]()
         try:
-            for number, target in enumerate(find_recent_outages(state, self._checkpoints, now), 1):
+            async for target in with_pauses(find_recent_outages(state, self._checkpoints, now)):
                 if target is not None:
                     targets.append(target)
-                if number % _TARGETS_AT_ONCE == 0:
-                    await asyncio.sleep(0)
         except Exception as error:  # tickets need none of it
             log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
         tickets = dict(state.journal.urgent_tickets)
         self._termination_watch.note_spans(self._read_spans)
-        await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
-
-    def _events_read(self) -> int:
-        state = self._projection.state
-        return sum(state.positions.values()) + sum(state.journal.positions.values())
-
-    def _dispatch_all(
-        self, targets: Sequence[TargetOutages], tickets: Mapping[str, UrgentTicket], zone: str, now: int
-    ) -> None:
         dependents = partial(find_dependents, self._replica, self._budgets, now)
         finders: dict[str, _Finder] = {
             "target": partial(find_target_alerts, targets, dependents, now),
@@ -124,28 +117,49 @@ class AlertDispatcher:
             "termination": partial(self._termination_watch.find_alerts, now),
         }
         for kind, find in finders.items():
-            try:
-                if _due(find, self._checkpoints, now):
-                    self._queue(find, zone, now)
-            except Unavailable:
-                continue
-            except DBAPIError:
-                raise
-            except Exception as error:  # it must end neither the other kinds nor the public page
-                log.error("status.alerts.failed", kind=kind, error=str(error), exc_info=error)
+            if kind not in self._searches or self._has_ended(kind):
+                search = asyncio.to_thread(self._search, kind, find, state.terms.zone, now)
+                self._searches[kind] = asyncio.create_task(search)
+                await asyncio.wait({self._searches[kind]}, timeout=patience_s)
+                self._has_ended(kind)
+
+    def _has_ended(self, kind: str) -> bool:
+        """Forgets the search for `kind` if it has ended, and raises its DBAPIError."""
+        if is_done := self._searches[kind].done():
+            self._searches.pop(kind).result()
+        return is_done
+
+    def _events_read(self) -> int:
+        state = self._projection.state
+        return sum(state.positions.values()) + sum(state.journal.positions.values())
+
+    def _search(self, kind: str, find: _Finder, zone: str, now: int) -> None:
+        try:
+            if _due(find, self._checkpoints, now):
+                self._queue(find, zone, now)
+        except Unavailable:
+            return
+        except DBAPIError:
+            raise
+        except Exception as error:  # it must end neither the other kinds nor the public page
+            log.error("status.alerts.failed", kind=kind, error=str(error), exc_info=error)
 
     def _queue(self, find: _Finder, zone: str, now: int) -> None:
+        with read_transaction(self._engine) as connection:
+            before = read_checkpoints(connection)
+        due = [(one, one.describe() if one.describe else None) for one in _due(find, before, now)]
         queued = []
         with write_transaction(self._engine) as connection:
             lock_name(connection, "alerts")
             checkpoints = read_checkpoints(connection)
-            for finding in _due(find, checkpoints, now):
+            for finding, about in due:
+                is_overtaken = any(checkpoints.get(key) != before.get(key) for key in finding.checkpoints)
+                if is_overtaken or is_held_back(finding, checkpoints, now):
+                    continue  # another instance was quicker; the next look finds what it has left
                 changed = dict(finding.checkpoints)
-                if finding.describe is not None:
+                if about is not None:
                     changed |= note_sent(finding, checkpoints, now)
-                    alert = StaffAlert(
-                        alert=alert_id(finding), at=self._clock(), zone=zone, about=finding.describe()
-                    )
+                    alert = StaffAlert(alert=alert_id(finding), at=self._clock(), zone=zone, about=about)
                     queue_alert(connection, alert, self._console_url)
                     queued.append(alert)
                 write_checkpoints(connection, changed, now)

@@ -12,22 +12,23 @@ from services.sla.projections.measures.subscriptions import is_active
 from shared.calendar import local_date
 
 _AT_ONCE = 2_000
+_PATIENCE_S = 1.0
 
 
 def find_dependents(
     replica: JournalReplica, budgets: BudgetBook, now: int, targets: Collection[str]
 ) -> Dependents | None:
-    """None while customers' figures are not available: an alert about a target does not wait for them."""
+    """None while customers' figures are unavailable or busy: a target's alert does not wait for them."""
     accounts: set[str] = set()
     wanted = set(targets)
     try:
         groups = budgets.groups()
-        with replica.reading() as histories:
+        with replica.reading(_PATIENCE_S) as histories:
             partitions = [(each.terms.zone, list(each.subscriptions.values())) for each in histories.values()]
         for zone, subscriptions in partitions:
             today = local_date(now, zone)
             for start in range(0, len(subscriptions), _AT_ONCE):
-                with replica.reading():
+                with replica.reading(_PATIENCE_S):
                     accounts.update(
                         one.account
                         for one in subscriptions[start : start + _AT_ONCE]
