@@ -41,6 +41,9 @@ def _arguments() -> argparse.ArgumentParser:
     add("--invoices", type=int, default=10_000, help="of the invoice-day part")
     add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
     add("--updates", type=int, default=300, help="of the running status page that are timed")
+    add("--flapping", type=int, default=1_000, help="targets of the bad-day part; each changes every 50 s")
+    add("--subscribers", type=int, default=100, help="of the same part")
+    add("--minutes", type=float, default=5, help="for which its targets flap")
     add("--wait", type=float, default=20, help="seconds to wait for a quiet machine before and after a part")
     add(
         "--from",

@@ -10,8 +10,9 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from typing import NamedTuple
 from unittest.mock import patch
 
 import httpx2 as httpx
@@ -21,8 +22,9 @@ from click.testing import CliRunner
 from bench.row import Row
 from bench.throughput import Line
 from cli.local.child_process import stop_process
+from cli.local.empty.installation import own_file
 from cli.local.ports import HOST, accepts, free_port
-from cli.local.run_state import read_run
+from cli.local.run_state import Run, read_run
 from cli.main import app
 from services.support.email.reading.parse_email import parse_email
 from tests.console.console import OWN
@@ -44,9 +46,37 @@ def measure(size: int) -> Line:
         return {"part": "one-server", "size": size, **watch(roots, _REST_S)}
 
 
+class Server(NamedTuple):
+    """A running installation. All of its processes descend from `roots`, and its emails go to `relay`."""
+
+    garant: Garant
+    env: dict[str, str]
+    folder: Path
+    relay: Relay
+    run: Run
+    roots: list[psutil.Process]
+
+
 @contextmanager
 def installation(size: int) -> Iterator[list[psutil.Process]]:
     """An installation that has been set up and used. Yields the processes from which all others descend."""
+    # All targets are probed at the same instant, and would count as down if the server refused them.
+    accepting_all = patch("http.server.ThreadingHTTPServer.request_queue_size", size)
+    with accepting_all, vendors_server() as shop, empty_server() as server:
+        for number in range(size):  # in this process: hundreds of commands would take minutes to start
+            command = ["target", "add", f"Shop{number}", f"{shop}/health"]
+            added = CliRunner().invoke(app, command, env=server.env)
+            assert added.exit_code == 0, added.output
+        move_in(server, size)
+        eventually(lambda: len(server.relay.accepted) >= size, 60 + size)  # the first invoices
+        _open_screens(server.env, server.relay)
+        yield server.roots
+        assert len(re.findall(r"\bup\b", server.garant("target", "list"))) >= size, "targets were not probed"
+
+
+@contextmanager
+def empty_server(groups: Sequence[str] = ()) -> Iterator[Server]:
+    """Runs an installation without targets or customers. `groups` are added to its status page."""
     ours = {name: value for name, value in os.environ.items() if not name.startswith("GARANT_KAFKA_")}
     with ExitStack() as stack:
         stack.enter_context(patch.dict(os.environ, ours, clear=True))
@@ -59,12 +89,12 @@ def installation(size: int) -> Iterator[list[psutil.Process]]:
         relay.start()
         env = empty_environment(folder / "home") | mailbox_settings(mail, relay)
         env = {name: value for name, value in env.items() if not name.endswith("_PARTITIONS")}
-        env["GARANT_PORTAL_PUBLIC_URL"] = _address(env, "PORTAL")
+        env["GARANT_PORTAL_PUBLIC_URL"] = address(env, "PORTAL")
         env["GARANT_PUBLIC_APART"] = "true"
         env |= {f"GARANT_STATUS_{name}_PORT": str(free_port()) for name in ("ORIGIN", "HEALTH")}
-        # All targets are probed at the same instant, and would count as down if the server refused them.
-        stack.enter_context(patch("http.server.ThreadingHTTPServer.request_queue_size", size))
-        server = stack.enter_context(vendors_server())
+        env["GARANT_STATUS_PUBLIC_URL"] = address(env, "STATUS")
+        with own_file(folder / "home", "status.yaml").open("a") as page:
+            page.writelines(f"  - {{id: {group}, name: {group}}}\n" for group in groups)
         garant = stack.enter_context(running(env))
         run = read_run(folder / "home")
         assert run is not None
@@ -72,37 +102,34 @@ def installation(size: int) -> Iterator[list[psutil.Process]]:
         log = stack.enter_context((folder / "public.log").open("wb"))
         for arguments, own in (
             (["portal"], {"GARANT_KAFKA_BOOTSTRAP": run.bootstrap}),
-            (["status-public", "--origin", _address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
+            (["status-public", "--origin", address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
         ):
             process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)
             stack.callback(stop_process, process, 30)
             roots.append(psutil.Process(process.pid))
-        _move_in(garant, env, folder, server, size)
-        eventually(lambda: len(relay.accepted) >= size, 60 + size)  # the first invoices
-        _open_screens(env, relay)
-        yield roots
-        assert len(re.findall(r"\bup\b", garant("target", "list"))) >= size, "targets were not probed"
+        yield Server(garant, env, folder, relay, run, roots)
         assert read_run(folder / "home") == run, "a program was restarted"
 
 
-def _address(env: Mapping[str, str], name: str) -> str:
+def address(env: Mapping[str, str], name: str) -> str:
+    """The URL of the port that the setting GARANT_{name}_PORT names."""
     return f"http://{HOST}:{env[f'GARANT_{name}_PORT']}"
 
 
-def _move_in(garant: Garant, env: Mapping[str, str], folder: Path, server: str, size: int) -> None:
-    terms, sheet = folder / "terms.yaml", folder / "customers.csv"
+def move_in(server: Server, size: int, *, is_invoiced: bool = True) -> None:
+    """Publishes terms, and imports a customer for each of the targets Shop0, Shop1 and so on. Their first
+    invoices are due at once with `is_invoiced`, and otherwise next month."""
+    garant, terms, sheet = server.garant, server.folder / "terms.yaml", server.folder / "customers.csv"
     first_day = datetime.now(UTC).date().replace(day=1)
+    invoice_from = first_day if is_invoiced else (first_day + timedelta(days=31)).replace(day=1)
     template = [GARANT, "terms", "template", "--yaml", "--effective-on", str(first_day)]
     terms.write_bytes(subprocess.check_output(template))
     garant("terms", "publish", str(terms), "--built-in-applied", "no")
     seller = "--name Vendor --postal-code 3000 --town Bern --country CH --iban CH9300762011623852957"
     garant("seller", "set", *seller.split(), "--vat-number", "")
-    for number in range(size):  # in this process, because hundreds of commands would take minutes to start
-        added = CliRunner().invoke(app, ["target", "add", f"Shop{number}", f"{server}/health"], env=env)
-        assert added.exit_code == 0, added.output
     lines = [
         f"S-{n},c{n},Customer {n},Seeweg 3,8000,Zurich,CH,eva@c{n}.example,eva@c{n}.example,100,CHF,monthly,"
-        f"{first_day},{first_day},Shop{n}"
+        f"{first_day},{invoice_from},Shop{n}"
         for n in range(size)
     ]
     header = (
@@ -126,14 +153,14 @@ def _open_screens(env: Mapping[str, str], relay: Relay) -> None:
             r"http\S+/sign-in\S+", " ".join(parse_email(one.raw).text for one in relay.accepted)
         )
 
-    with signed_in_client(_address(env, "CONSOLE"), STAFF, "en") as console:
+    with signed_in_client(address(env, "CONSOLE"), STAFF, "en") as console:
         open_menu(console, "/customers/c0")
     eventually(lambda: accepts(int(env["GARANT_PORTAL_PORT"])) and accepts(int(env["GARANT_STATUS_PORT"])))
-    with httpx.Client(base_url=_address(env, "PORTAL"), headers=OWN, timeout=60) as portal:
+    with httpx.Client(base_url=address(env, "PORTAL"), headers=OWN, timeout=60) as portal:
         portal.post("/sign-in", data={"address": "eva@c0.example", "after": "/"}).raise_for_status()
         portal.post("/sign-in/link", data={"link": eventually(find_links)[-1]})
         open_menu(portal, "/")
-    httpx.get(_address(env, "STATUS"), follow_redirects=True).raise_for_status()
+    httpx.get(address(env, "STATUS"), follow_redirects=True).raise_for_status()
 
 
 def watch(roots: Sequence[psutil.Process], seconds: float) -> Line:

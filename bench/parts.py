@@ -10,6 +10,7 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from bench import (
+    bad_day,
     billing_rest,
     disk,
     explain,
@@ -148,8 +149,13 @@ def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
     yield from map(one_server.measure, (20, 500))
 
 
+def _bad_day(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield bad_day.measure(chosen.flapping, chosen.subscribers, chosen.minutes)
+
+
 PARTS = {
     "one-server": Part(_one_server, (one_server.rows,)),
+    "bad-day": Part(_bad_day, (bad_day.rows,), ("flapping", "subscribers", "minutes")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),

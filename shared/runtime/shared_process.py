@@ -19,7 +19,7 @@ from shared.runtime.stop_signal import on_stop_signal, stop_handlers
 SHARING_SERVICES = ("sla", "billing", "support", "status", "console")
 """Not the public processes, and not the agent, whose measurements must not wait for others."""
 _TRIM_EVERY_S = 60
-_M_ARENA_MAX = -8
+_M_ARENA_MAX, _PR_SET_NAME = -8, 15
 
 
 async def serve_together(services: Mapping[str, Coroutine[Any, Any, None]], log_folder: Path) -> None:
@@ -29,6 +29,7 @@ async def serve_together(services: Mapping[str, Coroutine[Any, Any, None]], log_
     handlers: dict[str, list[Callable[[], object]]] = {name: [] for name in services}
 
     def serve(name: str) -> None:
+        _call_glibc("prctl", _PR_SET_NAME, name.encode())  # for `top -H`; new threads inherit the name
         stop_handlers.set(handlers[name])
         logs.write_apart(f"garant-{name}", log_folder / f"{name}.log")
         asyncio.run(services[name])
@@ -52,6 +53,6 @@ async def serve_together(services: Mapping[str, Coroutine[Any, Any, None]], log_
     await asyncio.gather(*(one for one in running.values() if one.done()))
 
 
-def _call_glibc(function: str, *arguments: int) -> None:
+def _call_glibc(function: str, *arguments: int | bytes) -> None:
     with suppress(AttributeError):  # another C library
         getattr(ctypes.CDLL(None), function)(*arguments)
