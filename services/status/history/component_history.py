@@ -277,7 +277,8 @@ def _count(
     if view.uses.requests:  # a year of counts is too much to go through each minute
         view = without_old_counts(view, changed_month)
         start = max(start, month_bounds(view, changed_month)[0])
-    spans, shown = availability_between(view, start, end), shown_spans(view, start, end)
+    spans = availability_between(view, start, end)
+    shown = shown_spans(view, start, end) if view.uses.windows else spans
     oldest = max(now.today - timedelta(days=DAYS - 1), view.subscription.starts_on)
     tomorrow = now.today + timedelta(days=1)
     days = {day: one for day, one in history.days.items() if oldest <= day < min(changed_on, tomorrow)}

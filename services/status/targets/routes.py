@@ -27,7 +27,7 @@ from garant.time import MINUTE, Instant, format_instant
 from services.status.history.projection import PageProjection
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.site.config import new_id
-from services.status.site.model import Figure
+from services.status.site.model import Figure, Month
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
@@ -68,7 +68,7 @@ def target_routes(
         return view
 
     def respond(view: TargetView) -> TargetResponse:
-        return TargetResponse(**_target_fields(view, views, projection, clock()))
+        return TargetResponse(**_target_fields(view, views.month(view.target, clock()), projection))
 
     async def configure(target: str, settings: TargetSettings) -> TargetResponse:
         _check_group(projection, settings.page_group)
@@ -149,7 +149,8 @@ def target_routes(
             "failed_requests": [*islice((one for one in reversed(counts) if one.failed), _RECENT_COUNTS)],
             "measured_by_requests": _measures_requests(projection.state.terms, now),
         }
-        return TargetDetailsResponse.model_validate(_target_fields(view, views, projection, now) | details)
+        fields = _target_fields(view, next(iter(history.months), None), projection)
+        return TargetDetailsResponse.model_validate(fields | details)
 
     @routes.post("/targets", status_code=201, dependencies=events.in_turn(PROBE_TARGETS))
     async def add(new: NewTarget) -> TargetResponse:
@@ -294,10 +295,8 @@ def event_of(projection: PageProjection, target: str) -> TargetConfigured | None
     return known.event if known else None
 
 
-def _target_fields(
-    view: TargetView, views: TargetViews, projection: PageProjection, now_ms: int
-) -> dict[str, Any]:
-    month, settings, configured = views.month(view.target, now_ms), view.settings, view.configured
+def _target_fields(view: TargetView, month: Month | None, projection: PageProjection) -> dict[str, Any]:
+    settings, configured = view.settings, view.configured
     own = configured if view.source == "console" else None
     checks = {one.check for one in view.checks}
     results = {
