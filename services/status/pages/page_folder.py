@@ -22,11 +22,16 @@ older than a minute."""
 FILES_AT_LEAST = 25
 """So many of the less urgent files are written each time, so that all get their turn however fast things
 change."""
+_CALM_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
+"""Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
+the count is over 20, which is for at most ten seconds after the last change."""
+_BUSY_TURNS = 20
+"""While the page is busy, every file gets its turn within about this many writes."""
 
 _REMOVABLE = (
     *("??/components/*/index.html", "??/groups/*/index.html", "??/incidents/*/index.html"),
     *("??/history/*/index.html", "??/history/*/*/index.html", "badge/*.svg"),
-    *("??/sla/**/index.html", "brand.??????????.png"),
+    *("??/history/*/*/*/index.html", "??/sla/**/index.html", "brand.??????????.png"),
 )
 """The pages that may come to an end. What else is in the folder is left alone: it may be somebody else's, or
 a stylesheet that pages in caches still need."""
@@ -49,15 +54,23 @@ class PageFolder:
         self._written: dict[str, _Written] = {}
         self._components: dict[str, Component] = {}
         self._is_cleaned = False
+        self._recent_changes, self._counted_at = 0.0, 0
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether so many components have changed lately that their own pages are no longer urgent."""
+        return self._recent_changes > _BUSY_OVER
 
     def write(self, site: Site, is_outdated: Callable[[], bool] = lambda: False) -> list[str]:
         """Brings the folder up to date with `site`: first the urgent files that show something new, then the
-        others, then the pages whose time is old. Once `is_outdated` says that there is a newer site, the rest
-        is left to the next call. Returns the paths that were written or removed. Raises OSError."""
+        others and the pages whose time is old, the longest waiting first. Once `is_outdated` says so, the
+        rest is left to the next call. Returns the paths that were written or removed. Raises OSError."""
         changed = [one.id for one in site.components.values() if self._has_new_condition(one)]
-        files = list(
-            SiteFiles(site, site.brand.default_language(self._default), self._renderer, changed).all()
-        )
+        forgotten = _CALM_PER_S * abs(site.written_at - self._counted_at) / 1_000
+        self._recent_changes = min(max(self._recent_changes - forgotten, 0) + len(changed), _RECENT_MOST)
+        self._counted_at = site.written_at
+        language = site.brand.default_language(self._default)
+        files = list(SiteFiles(site, language, self._renderer, () if self.is_busy else changed).all())
         urgent, later = list[PageFile](), list[PageFile]()
         for file in files:
             is_current = self._is_current(file)
@@ -65,10 +78,11 @@ class PageFolder:
                 urgent.append(file)
             elif not is_current or self._is_old(file, site):
                 later.append(file)
-        later.sort(key=lambda file: (self._is_current(file), self._as_of(file)))
+        later.sort(key=lambda file: self._as_of(file) + (OLD_AFTER_MS if self._is_current(file) else 0))
         paths = list[str]()
+        at_least = max(FILES_AT_LEAST, len(files) // _BUSY_TURNS if self.is_busy else 0)
         for number, file in enumerate([*urgent, *later]):
-            if number >= len(urgent) + FILES_AT_LEAST and is_outdated():
+            if number >= len(urgent) + at_least and is_outdated():
                 break
             self._write_file(file, site)
             paths.append(file.path)

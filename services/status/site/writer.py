@@ -32,6 +32,8 @@ log = structlog.get_logger()
 
 GATHER_S = 0.02
 """How long a change waits for those that come with it."""
+BUSY_EVERY_S = 3.0
+"""How often the pages are written while many components change. Without a rest they would take a core."""
 WRITE_EVERY_S = 30.0
 """Half of what the page promises, so that writing may take its time."""
 _QUICK_S, _RESTING = 1.0, 1.8
@@ -104,7 +106,7 @@ class PageWriter:
                 pause_s = _PAUSE_S
                 continue
             changed_at, self._changed_at = self._changed_at, None
-            began = time.monotonic()
+            began, texts = time.monotonic(), self._written.texts
             try:
                 await self._write()
             except OSError as error:
@@ -116,6 +118,11 @@ class PageWriter:
             self.failure, pause_s = None, WRITE_EVERY_S * (_RESTING if is_at_rest else 1)
             if changed_at is not None:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
+            if self._pages.is_busy:
+                self._wake.set()  # files may be left over
+                # What staff write, such as an incident, ends the rest.
+                while time.monotonic() < began + BUSY_EVERY_S and self._written.texts == texts:  # noqa: ASYNC110
+                    await asyncio.sleep(0.1)
 
     async def _withdraw_sla(self) -> None:
         """What is no longer public goes at once, even while Kafka is away and the other pages stay."""
@@ -167,7 +174,9 @@ class PageWriter:
             self.complete_site = self.site
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)
-        paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)
+        paths = await asyncio.to_thread(
+            self._pages.write, self.site, lambda: self._wake.is_set() or self._pages.is_busy
+        )
         if sources != self._sources:
             self._note_sources(sources)
         metrics.FILES_WRITTEN.inc(len(paths))
