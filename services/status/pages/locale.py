@@ -4,6 +4,7 @@ that readers may see in UTC. The translations are in `translations/*.toml`."""
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 from babel.units import format_unit
@@ -20,6 +21,7 @@ from shared.locales.locale import LANGUAGES, Language
 _TIME = Markup(
     '<time{id} datetime="{machine}"><span class="tl">{local}</span><span class="tu">{utc}</span></time>'
 )
+_format_unit = lru_cache(maxsize=1_024)(format_unit)
 
 
 def read_translations(language: Language) -> dict[str, Any]:
@@ -90,7 +92,7 @@ class Locale(locale.Locale):
         units = {"day": hours // 24, "hour": hours % 24, "minute": minutes}
         if ms < MINUTE:
             units = {"second": max(ms // SECOND, 1)}
-        words = (format_unit(n, f"duration-{unit}", locale=self.language) for unit, n in units.items() if n)
+        words = (_format_unit(n, f"duration-{unit}", locale=self.language) for unit, n in units.items() if n)
         return " ".join(map(nowrap, words))
 
     def causes(self, causes: Sequence[str]) -> str:

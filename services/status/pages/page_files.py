@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from garant.time import DAY
+from garant.time import DAY, MINUTE
 from services.status.pages.badges import component_badge, favicon, overall_badge
 from services.status.pages.feeds import (
     FEEDS,
@@ -44,6 +44,8 @@ LATEST = 5
 """How many outages and past incidents the front page shows."""
 CHANGES_MOST = 500
 """A month with more changes than this has a page for each day."""
+_PART_CHANGES, _PART_LINKS = 100, 50
+"""A numbered part of a day has 100 changes, and a page links to the 50 parts before it."""
 _MAINTENANCE_MOST = 20
 _Dated = TypeVar("_Dated", ConditionChange, TimelineEntry)
 
@@ -105,7 +107,8 @@ class SiteFiles:
         for entry in self._entries:
             if incident := entry.incident:
                 folder, shows = f"incidents/{incident.id}/", (entry, self._names)
-                yield from self._pages(folder, "incident.html", shows, False, incident=incident, entry=entry)
+                is_new = site.written_at - incident.updates[0].at < MINUTE  # its emails link to the page
+                yield from self._pages(folder, "incident.html", shows, is_new, incident=incident, entry=entry)
         yield from self._pages("subscribe/", "subscribe.html", (self._names, site.groups), urgent=False)
         missing = (locale.text("missing_title"), [locale.text("missing_text")])
         render = partial(self._renderer.message, site, default, *missing)
@@ -197,6 +200,9 @@ class SiteFiles:
             entries = [one for one in self._entries if one.at < end and start <= min(one.until, site.as_of)]
             works = tuple(one for one in site.maintenance if site.month_at(one.starts_at) == month)
             days, is_split = _by_day(changes, site.zone), len(changes) > CHANGES_MOST
+            begun = dict(_by_day([one for one in entries if is_split and one.at >= start], site.zone))
+            # An outage that outlasts a maintenance can begin on a day without any change.
+            days = sorted({**dict.fromkeys(begun, ()), **dict(days)}.items(), reverse=True)
             folder, shows = f"history/{month:%Y-%m}/", (months, self._names, entries, works, changes)
             values = {
                 "months": months,
@@ -208,14 +214,15 @@ class SiteFiles:
                 "by_day_pages": is_split,
             }
             yield from self._pages(folder, "history.html", shows, month == months[0], **values)
-            entries_by_day = dict(_by_day(entries, site.zone)) if is_split else {}
             for day, of_day in days if is_split else ():
                 values |= {"day": day, "works": (), "by_day_pages": False}
-                values["entries"] = entries_by_day.get(day, ())
-                values["changes_by_day"] = [(day, of_day)]
-                shows_day = (months, self._names, of_day, values["entries"])
-                folder_day, urgent = f"{folder}{day:%d}/", day == today
-                yield from self._pages(folder_day, "history.html", shows_day, urgent, **values)
+                parts, urgent = list[tuple[str, int]](), day == today and bool(self._changed)
+                for name, own_changes, own_entries in _split_day(of_day, begun.get(day, ())):
+                    path, earlier = f"{folder}{day:%d}/{name}", parts[-_PART_LINKS:]
+                    values |= {"entries": own_entries, "changes_by_day": [(day, own_changes)]}
+                    shows_day = (months, self._names, own_changes, own_entries, earlier)
+                    yield from self._pages(path, "history.html", shows_day, urgent, earlier=earlier, **values)
+                    parts += [(path, oldest.at) for oldest in own_changes[-1:]]
 
     def _key_files(self) -> Iterator[PageFile]:
         """The signing keys in one file, and each in a file of its own: openssl reads only the first."""
@@ -257,6 +264,20 @@ def _by_day(changes: Sequence[_Dated], zone: str) -> list[tuple[date, Sequence[_
         found.append((day, changes[start:end]))
         start = end
     return found
+
+
+def _split_day(
+    changes: Sequence[ConditionChange], entries: Sequence[TimelineEntry]
+) -> Iterator[tuple[str, Sequence[ConditionChange], Sequence[TimelineEntry]]]:
+    """Splits a day's changes and entries, given the newest first, into parts with their folders. The parts
+    are numbered from the oldest, so a further change touches only the last part, which is the day's page."""
+    end, entries_end = len(changes), len(entries)
+    for number in range(1, len(changes) // _PART_CHANGES):
+        start = end - _PART_CHANGES
+        entries_start = bisect_right(entries, -changes[start - 1].at, key=lambda entry: -entry.at)
+        yield f"{number}/", changes[start:end], entries[entries_start:entries_end]
+        end, entries_end = start, entries_start
+    yield "", changes[:end], entries[:entries_end]
 
 
 def _months(site: Site) -> tuple[date, ...]:
