@@ -3190,7 +3190,8 @@ components:
         reports earn credits without a confirmation by staff. - `silent_after_s`: the monitor counts as silent after
         this many seconds without a call. None means that the monitor cannot send heartbeats. - `names`: maps each
         name that the monitor uses to a target. - `cleared`: maps such a name to the time at which staff declared
-        its outage to be over. - `dismissed`: the ids of the suggested corrections that staff have declined.'
+        its outage to be over. - `dismissed`: the ids of the suggested corrections that staff have declined. - `repeats_every_s`:
+        how often the monitor repeats the report of an ongoing outage. None means that it does not.'
       type: object
       properties:
         type:
@@ -3254,6 +3255,12 @@ components:
             maxLength: 200
             minLength: 1
           default: []
+        repeats_every_s:
+          anyOf:
+          - type: integer
+            minimum: 1
+          - type: 'null'
+          default: null
       required:
       - type
       - location
@@ -3469,7 +3476,8 @@ components:
     MonitorReported:
       title: MonitorReported
       description: The latest state changes of one alert of a third-party monitor, ordered by `at`. `name` is the
-        monitor's name for the monitored system. Several alerts can have the same name.
+        monitor's name for the monitored system. Several alerts can have the same name. `repeated_at` is when the
+        monitor last repeated the latest change, if that is an outage which can expire.
       type: object
       properties:
         type:
@@ -3493,6 +3501,13 @@ components:
             $ref: '#/components/schemas/ReportedChange'
           maxItems: 50
           minItems: 1
+        repeated_at:
+          anyOf:
+          - type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          - type: 'null'
+          default: null
       required:
       - type
       - location
@@ -4166,7 +4181,8 @@ components:
       additionalProperties: false
     ReportedChange:
       title: ReportedChange
-      description: A third-party monitor reported that one of its alerts changed to `state` at the time `at`.
+      description: A third-party monitor reported that one of its alerts changed to `state` at the time `at`. If
+        an alert fires again with an earlier start, `at` is the arrival of the call, and `since` is that start.
       type: object
       properties:
         at:
@@ -4181,6 +4197,13 @@ components:
           type: string
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        since:
+          anyOf:
+          - type: string
+            format: date-time
+            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          - type: 'null'
+          default: null
       required:
       - at
       - state

@@ -25,6 +25,8 @@ class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_
     - `names`: maps each name that the monitor uses to a target.
     - `cleared`: maps such a name to the time at which staff declared its outage to be over.
     - `dismissed`: the ids of the suggested corrections that staff have declined.
+    - `repeats_every_s`: how often the monitor repeats the report of an ongoing outage. None means that it
+      does not.
     """
 
     location: Id
@@ -37,6 +39,7 @@ class LocationConfigured(Struct, frozen=True, omit_defaults=True, tag=True, tag_
     names: dict[Id, Id] = {}
     cleared: dict[Id, Instant] = {}
     dismissed: tuple[Id, ...] = ()
+    repeats_every_s: Annotated[int, Meta(ge=1)] | None = None
 
 
 class AgentCondition(Struct, frozen=True):
@@ -64,24 +67,30 @@ class LocationHeard(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     conditions: tuple[AgentCondition, ...] = ()
 
 
-class ReportedChange(Struct, frozen=True):
-    """A third-party monitor reported that one of its alerts changed to `state` at the time `at`."""
+class ReportedChange(Struct, frozen=True, omit_defaults=True):
+    """A third-party monitor reported that one of its alerts changed to `state` at the time `at`.
+
+    If an alert fires again with an earlier start, `at` is the arrival of the call, and `since` is that start.
+    """
 
     at: Instant
     state: Literal["up", "down"]
     received_at: Instant
+    since: Instant | None = None
 
 
-class MonitorReported(Struct, frozen=True, tag=True, tag_field="type"):
+class MonitorReported(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The latest state changes of one alert of a third-party monitor, ordered by `at`.
 
     `name` is the monitor's name for the monitored system. Several alerts can have the same name.
+    `repeated_at` is when the monitor last repeated the latest change, if that is an outage which can expire.
     """
 
     location: Id
     alert: Id
     name: Id
     changes: Annotated[tuple[ReportedChange, ...], Meta(min_length=1, max_length=MAX_CHANGES)]
+    repeated_at: Instant | None = None
 
 
 LocationEvent = LocationHeard | MonitorReported

@@ -17,9 +17,9 @@ from msgspec import Struct
 from garant.errors import InvalidRequest
 from garant.time import SECOND, plausible_instant
 from garant.unicode14 import quote
-from shared.locations.monitors import Report, ReportedState
+from shared.locations.monitors import MAX_ALERTS, Firing, Report, ReportedState
 
-_MAX_REPORTS = 1_000
+_MAX_FIRING = 1_000
 _YEAR_2000 = 946_684_800_000
 """An earlier time is a field that was never set, or a number that is no Unix time."""
 _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\u2028\u2029]{1,200}")
@@ -27,12 +27,14 @@ _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\u2028\u2029]{1,200}")
 
 class MonitorFormat(NamedTuple):
     """How one kind of monitor calls. `product` is its name, as staff and customers read it. `setup` is what
-    staff paste into it, and `sign_of_life` what makes it call regularly; in both, `{address}` is the URL."""
+    staff paste into it, and `sign_of_life` what makes it call regularly; in both, `{address}` is the URL.
+    `repeats_every_minutes` is how often `setup` makes it repeat an outage; None if it does not."""
 
     product: str
     read: Callable[[Any], Iterable[Report]]
     setup: str
     sign_of_life: str
+    repeats_every_minutes: int | None = None
 
 
 def _excerpt(value: object) -> str:
@@ -57,7 +59,8 @@ def _read_time(value: str | float) -> int:
 
 def _with_start(report: Report, since: int | None) -> Iterator[Report]:
     """The report, preceded by the start of the outage that it ends, whose own call may have been lost."""
-    if report.state == "up" and since is not None:
+    # Grafana 12 can overwrite the start with the end.
+    if report.state == "up" and since is not None and since != report.at:
         if report.at is not None and report.at < since:
             raise InvalidRequest(
                 f"the outage of {_excerpt(report.name)} ends before it starts; check its times"
@@ -100,7 +103,7 @@ def _read_alerts(call: Any) -> Iterator[Report]:
             yield from _with_start(Report(name, "up", _read_time(alert.ends_at), alert.fingerprint), since)
         # Grafana can be set to fire a rule whose query fails, which says nothing about the target.
         elif (alert.annotations or {}).get("grafana_state_reason") not in ("NoData", "Error"):
-            yield Report(name, "down", since, alert.fingerprint)
+            yield Firing(name, "down", since, alert.fingerprint)
 
 
 class _Heartbeat(Struct, rename="camel"):
@@ -222,8 +225,10 @@ def read_call(monitor: str, body: bytes) -> list[Report]:
             f"the call is not in this location's format ({error}); "
             + (advice or "set the monitor up as the location's page in the console shows")
         ) from None
-    if len(reports) > _MAX_REPORTS:
-        raise InvalidRequest(f"the call has over {_MAX_REPORTS} changes; send fewer alerts in one group")
+    firing, ended = sum(isinstance(one, Firing) for one in reports), sum(one.state == "up" for one in reports)
+    if firing > _MAX_FIRING or ended > MAX_ALERTS:
+        limits = f"over {_MAX_FIRING} firing or {MAX_ALERTS} resolved alerts"
+        raise InvalidRequest(f"the call has {limits}; send fewer alerts in one group")
     for report in reports:
         if not report.name.strip() or not _NAME.fullmatch(report.name):
             raise InvalidRequest(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import aclosing
 
 import structlog
@@ -44,6 +45,10 @@ class HeardLocations:
         known = self._alerts.get(location.location, {})
         return {alert: one for alert, one in known.items() if _time_of(one) >= location.added_at}
 
+    def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:
+        """Like `alerts`, but it copies nothing, so it may have those of an earlier location of this name."""
+        return self._alerts.get(name, {})
+
     def apply(self, event: LocationEvent) -> None:
         """Keeps an event, unless a later one is known: the receiver applies its own before it reads them. A
         call that seems far later was heard before the clock was set back."""
@@ -80,4 +85,4 @@ class HeardLocations:
 def _time_of(event: LocationEvent) -> int:
     if isinstance(event, LocationHeard):
         return max(event.at or 0, event.problem_at or 0)
-    return max(one.received_at for one in event.changes)
+    return max(event.repeated_at or 0, *(one.received_at for one in event.changes))

@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Literal, NamedTuple
 
+from msgspec.structs import replace
+
 from garant.events import (
     MAX_CHANGES,
     Evidence,
@@ -17,18 +19,21 @@ from garant.events import (
     ReportedChange,
     TargetConfigured,
 )
-from garant.time import MINUTE, SECOND, Instant
+from garant.time import HOUR, MINUTE, SECOND, Instant
 
 MONITOR_CHECK = "monitor"
 """The only check of a target that has none of Garant's own. No agent runs it."""
 REPORTED_BY = "reported by "
 """The error of a monitor's vote for down begins with this, and ends with the monitor's product name."""
 NEVER_CALLED, NO_SIGN_OF_LIFE = "monitor: has not called yet", "monitor: no sign of life"
-NO_OUTAGE_REPORTED = "monitor: reports no outage"
+NO_OUTAGE_REPORTED, REPEATS_STOPPED = "monitor: reports no outage", "monitor: stopped repeating its outage"
 """The errors of a monitor's unknown votes."""
 LATE_MS = MINUTE
 """A report that arrives this long after its change is worth a correction."""
 _REPEATED_WITHIN_MS = 10 * MINUTE
+_MISSED_REPEATS = 3
+MAX_ALERTS = 5_000
+"""How many alerts of one monitor are remembered."""
 
 ReportedState = Literal["up", "down"]
 
@@ -51,26 +56,45 @@ class Report(NamedTuple):
         return sha256(f"{self.name}\n{self.alert}".encode()).hexdigest()[:24]
 
 
+class Firing(Report):
+    """A "down" which also says that the outage still lasts at the time of the call."""
+
+
 def add_report(
     before: MonitorReported | None, location: LocationConfigured, report: Report, now: int
 ) -> MonitorReported:
-    """The alert after a report that arrived `now`; `before` itself if the report only repeats something.
-    Changes are ordered by their own time, so an older one never overrides a newer one."""
-    known = before.changes if before else ()
+    """The alert after a report that arrived `now`; `before` itself if there is nothing to remember. Changes
+    are ordered by their own time, so an older one overrides a newer one only if an alert fires again."""
+    known, at, since = before.changes if before else (), report.at, None
     if before is not None:
-        if any((one.at, one.state) == (report.at, report.state) for one in known):
-            return before
-        if any(one.at == report.since and one.received_at < now for one in known[:-1]):
-            return before  # it ends an outage that a later change has already ended
-        # Once staff have cleared an outage, any other word that it lasts is news.
-        is_cleared = known[-1].state == "down" and not is_down(before, location)
-        if not is_cleared and _is_reminder(known, report, now):
-            return before
+        last, is_open = known[-1], is_down(before, location)
+        is_older = at is not None and at <= last.at
+        if isinstance(report, Firing) and is_older and not is_open:
+            at, since = None, Instant(at or 0)
+        elif report.state == "up" and is_older and last.since and (at or 0) >= last.since:
+            at = None  # it ends the outage that fired again, which is dated by its arrival too
+        elif (isinstance(report, Firing) and is_older) or _is_known(before, location, report, now):
+            is_renewed = is_open and report.state == "down" and _repeats_every_ms(before, location)
+            is_present = isinstance(report, Firing) or at is None or at >= last.at
+            return replace(before, repeated_at=Instant(now)) if is_renewed and is_present else before
     # A report without a time is the newest, even if the monitor's clock is ahead or ours was set back.
-    at = max([now, *(one.at for one in known)]) if report.at is None else report.at
-    change = ReportedChange(Instant(at), report.state, Instant(now))
-    changes = sorted((*known, change), key=lambda one: one.at)
-    return MonitorReported(location.location, report.alert_id, report.name, tuple(changes[-MAX_CHANGES:]))
+    at = max([now, *(one.at for one in known)]) if at is None else at
+    change = ReportedChange(Instant(at), report.state, Instant(now), since)
+    changes = tuple(sorted((*known, change), key=lambda one: one.at)[-MAX_CHANGES:])
+    repeated_at = before.repeated_at if before and changes[-1] is not change else None
+    return MonitorReported(location.location, report.alert_id, report.name, changes, repeated_at)
+
+
+def _is_known(alert: MonitorReported, location: LocationConfigured, report: Report, now: int) -> bool:
+    """Whether a report adds no change to the alert."""
+    known = alert.changes
+    if any((one.since or one.at, one.state) == (report.at, report.state) for one in known):
+        return True
+    if any(one.at == report.since and one.received_at < now for one in known[:-1]):
+        return True  # it ends an outage that a later change has already ended
+    # Once staff have cleared an outage, any other word that it lasts is news.
+    is_cleared = known[-1].state == "down" and not is_down(alert, location)
+    return not is_cleared and _is_reminder(known, report, now)
 
 
 def _is_reminder(changes: tuple[ReportedChange, ...], report: Report, now: int) -> bool:
@@ -87,6 +111,18 @@ def is_down(alert: MonitorReported, location: LocationConfigured) -> bool:
     """Whether the alert's last change is an outage that staff have not declared to be over since."""
     last = alert.changes[-1]
     return last.state == "down" and last.received_at > location.cleared.get(alert.name, 0)
+
+
+def has_expired(alert: MonitorReported, location: LocationConfigured, now: int) -> bool:
+    """Whether the monitor has stopped repeating an outage that `is_down`, so that its state is unknown."""
+    heard_at = alert.repeated_at or alert.changes[-1].received_at
+    return 0 < _MISSED_REPEATS * _repeats_every_ms(alert, location) < now - heard_at
+
+
+def _repeats_every_ms(alert: MonitorReported, location: LocationConfigured) -> int:
+    """How often an outage must be repeated; 0 for never. One that fired again may be a stray copy, so it
+    always must be: by default once an hour, as in the setup texts of locations that name no interval."""
+    return (location.repeats_every_s or 0) * SECOND or (HOUR if alert.changes[-1].since else 0)
 
 
 def match_names(
@@ -148,6 +184,8 @@ def find_missed_spans(alert: MonitorReported, added_at: int, interval_ms: int) -
     location was added, and `interval_ms` the target's interval."""
     for number, change in enumerate(alert.changes):
         before, after = alert.changes[:number][-1:], alert.changes[number + 1 : number + 2]
+        if before and after and after[0].at == change.at:
+            continue  # a state without any duration, such as Grafana's start of a resolved alert
         # A new location counts as up. If the list is full, the change before its first may be forgotten.
         first = "up" if len(alert.changes) < MAX_CHANGES and change.at > added_at else None
         if change.state == (before[0].state if before else first):

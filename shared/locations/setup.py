@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from shlex import quote
 
 from shared.locations.formats import FORMATS
@@ -19,9 +20,13 @@ def install_command(receiver_url: str, token: str) -> str:
     return f"curl -fsS {quote(url + INSTALL_PATH)} | {settings} sh"
 
 
-def describe_setup(monitor: str | None, receiver_url: str, token: str) -> tuple[str, str | None]:
+def describe_setup(
+    monitor: str | None, receiver_url: str, token: str, repeats_every_minutes: int | None = None
+) -> tuple[str, str | None]:
     """What staff paste to connect a location, and what makes a monitor send its sign of life."""
     if monitor is None:
         return install_command(receiver_url, token), None
     texts, address = FORMATS[monitor], f"{receiver_url.rstrip('/')}{MONITOR_PATH}/{token}"
-    return texts.setup.replace("{address}", address), texts.sign_of_life.replace("{address}", address)
+    usual = texts.repeats_every_minutes
+    setup = re.sub(rf"(?m)(?<=: ){usual}(?=m?$)", str(repeats_every_minutes or usual), texts.setup)
+    return setup.replace("{address}", address), texts.sign_of_life.replace("{address}", address)

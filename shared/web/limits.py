@@ -22,7 +22,8 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 HEADERS_S = 10.0
 """How long the headers of a request may take, from when the connection was opened or became free again."""
 HEADERS_BYTES = 64 * 1024
-_MAX_CONNECTIONS = 4_000
+_MAX_CONNECTIONS = 6_000
+"""More than a monitor opens when all of its alerts end at once."""
 
 MAX_BODY_BYTES = 2_000_000
 """More than any body that our APIs accept: the longest text of a ticket, with each character escaped."""

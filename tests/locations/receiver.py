@@ -10,7 +10,7 @@ from cli.publish import publish_events
 from garant.client import send_request
 from garant.events import Check, LocationConfigured, ProbeResults, TargetConfigured
 from garant.events.codec import decode_probe_event
-from garant.time import Instant
+from garant.time import Instant, format_instant
 from shared.kafka.blocking_reader import read_topic
 from shared.locations.protocol import PATH_PREFIX, digest_token
 from shared.topics import PROBE_RESULTS
@@ -30,6 +30,13 @@ def location(name, monitor=None, **more):
 def target(name, *locations, check="tcp:443", interval_s=1, **more):
     checks = (Check(check, True),)
     return TargetConfigured(name, name.title(), HOST, interval_s, checks, locations, 2, 2, "anna", **more)
+
+
+def alert_call(starts_at, ends_at=None, names=("shop",)):
+    """Alertmanager's call about alerts that are firing, or resolved if they have an end."""
+    times = {"startsAt": format_instant(starts_at), "endsAt": format_instant(ends_at or 0)}
+    same = {"status": "resolved" if ends_at else "firing", "annotations": {"summary": "x" * 500}, **times}
+    return {"alerts": [{"labels": {"target": name}, "fingerprint": name, **same} for name in names]}
 
 
 class Receiver:

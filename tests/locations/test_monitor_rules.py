@@ -12,7 +12,7 @@ from garant.time import HOUR, MINUTE, SECOND, Instant
 from shared.locations import monitors
 from shared.locations.formats import read_call
 from shared.locations.monitors import Report
-from tests.locations.receiver import location, target
+from tests.locations.receiver import alert_call, location, target
 
 KUMA = location("kuma", "json")
 DAY_S = 1_793_491_200
@@ -53,6 +53,7 @@ def test_the_newest_change_holds_in_whatever_order_and_however_often_calls_arriv
         ([("up", 20, 20), ("down", 10, 21)], [("down", 10, 20)]),
         ([("down", 10, 10), ("down", 40, 40)], [("up", None, 40)]),
         ([("down", 10, 10), ("down", 40, 40, True)], []),
+        ([("down", 10, 10), ("down", 40, 40), ("up", 40, 40)], []),  # as 0.4.0 stored Grafana's calls
         ([("down", None, 10), ("down", None, 40), ("up", None, 50), ("up", None, 51)], []),
         ([("down", None, 10), ("up", None, 20), ("up", None, 90)], [("down", None, 90)]),
     ],
@@ -123,3 +124,77 @@ def test_a_monitor_that_may_be_dead_cannot_outvote_agents(
     heard = None if heard_ago is None else LocationHeard("kuma", Instant(now - heard_ago))
     silence = monitors.explain_silence(monitor, heard, now)
     assert monitors.vote(monitor, "Gatus", silence, has_outage=has_outage, has_agents=has_agents) == vote
+
+
+ALERTMANAGER = location("main", "alertmanager", repeats_every_s=300)
+
+
+def minute(number):
+    return number and Instant(DAY_S * SECOND + number * MINUTE)
+
+
+def alertmanager(*calls, monitor=ALERTMANAGER):
+    """Each call is the minute of an alert's start, of its end or None, and of its arrival."""
+    alert = None
+    for start, end, arrival in calls:
+        for report in read_call("alertmanager", json.dumps(alert_call(minute(start), minute(end))).encode()):
+            alert = monitors.add_report(alert, monitor, report, minute(arrival))
+    return alert
+
+
+RESOLVED = (10, None, 10), (10, 20, 20)
+
+
+@pytest.mark.parametrize(
+    ("calls", "changes"),
+    [
+        ([(10, 20, 21)], []),
+        ([(10, None, 22), (10, None, 27)], [("down", 22)]),
+        ([(10, None, 22), (10, 40, 40)], [("down", 22), ("up", 40)]),
+        ([(12, None, 22), (12, 40, 40)], [("down", 22), ("up", 40)]),  # the other server began later
+        ([(10, None, 22), (10, 21, 23)], [("down", 22), ("up", 23)]),
+        ([(10, None, 22), (10, 20, 23), (10, None, 24)], [("down", 22), ("up", 23), ("down", 24)]),
+        ([(30, None, 30), (10, 20, 31), (10, None, 32)], [("down", 30)]),
+        ([(30, None, 30), (40, 40, 40)], [("down", 30), ("up", 40)]),  # Grafana 12
+    ],
+)
+def test_an_alert_that_fires_again_is_down_from_its_arrival_and_needs_no_correction(calls, changes):
+    alert = alertmanager(*RESOLVED, *calls)
+    assert [(one.state, one.at) for one in alert.changes[2:]] == [
+        (state, minute(at)) for state, at in changes
+    ]
+    assert not list(monitors.find_missed_spans(alert, 0, MINUTE))
+
+
+def test_only_its_own_end_resolves_an_alert_that_fires_again():
+    assert monitors.is_down(alertmanager(*RESOLVED, (10, None, 22), (1, 5, 23)), ALERTMANAGER)
+
+
+def test_an_outage_that_staff_ended_during_a_silence_returns_when_its_alert_does():
+    cleared = location("main", "alertmanager", cleared={"shop": minute(30)})
+    alert = alertmanager((10, None, 10), (10, None, 50), monitor=cleared)
+    assert (monitors.is_down(alert, cleared), alert.changes[-1].at) == (True, minute(50))
+
+
+@pytest.mark.parametrize(
+    ("every_s", "calls", "last_minute"),
+    [
+        (300, [(10, None, 10)], 25),
+        (300, [(10, None, 10), (10, None, 90)], 105),
+        (300, [(10, None, 10), (10, None, 15), (1, 2, 20), (1, 2, 21)], 30),  # those are about another outage
+        (300, [*RESOLVED, (10, None, 22), (10, None, 27)], 42),
+        (None, [*RESOLVED, (10, None, 22)], 202),  # a stray copy, at a location of an earlier release
+    ],
+)
+def test_an_outage_expires_three_intervals_after_its_last_repeat(every_s, calls, last_minute):
+    monitor = location("main", "alertmanager", repeats_every_s=every_s)
+    alert = alertmanager(*calls, monitor=monitor)
+    assert [monitors.has_expired(alert, monitor, minute(last_minute) + ms) for ms in (0, 1)] == [False, True]
+
+
+@pytest.mark.parametrize("repeat", [("down", 20, 20, True), ("down", None, 20), ("down", 10, 20)])
+def test_every_kind_of_repeat_renews_an_outage_and_only_a_monitor_that_repeats_needs_one(repeat):
+    monitor = location("kuma", "json", repeats_every_s=300)
+    alert = alert_after(("down", 10, 10), repeat, monitor=monitor)
+    assert [monitors.has_expired(alert, monitor, at * MINUTE) for at in (35, 36)] == [False, True]
+    assert not monitors.has_expired(alert, KUMA, 999 * HOUR)

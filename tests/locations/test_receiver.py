@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 import socket
+from collections import Counter
 
 import pytest
 from msgspec.structs import replace
@@ -19,7 +22,7 @@ from shared.locations import monitors
 from shared.locations.formats import FORMATS
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_LOCATIONS
-from tests.locations.receiver import Receiver, location, target, token_of
+from tests.locations.receiver import Receiver, alert_call, location, target, token_of
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -148,3 +151,47 @@ def test_nothing_is_acknowledged_while_kafka_is_away(start_kafka, tmp_path):
         eventually(lambda: receiver.votes("kuma") == {"shop": DOWN})
     finally:
         receiver.kill()
+
+
+def call_at_once(receiver, name, bodies):
+    """Sends each body on a connection of its own, and returns the statuses."""
+
+    async def call(body):
+        reader, writer = await asyncio.open_connection(HOST, receiver.port)
+        head = f"POST /receiver/monitor/{token_of(name)} HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}"
+        writer.write(f"{head}\r\n\r\n{body}".encode())
+        line = await reader.readline()
+        writer.close()
+        return int(line.split()[1])
+
+    async def call_all():
+        return await asyncio.gather(*(call(json.dumps(body)) for body in bodies))
+
+    return asyncio.run(call_all())
+
+
+def test_all_targets_can_fail_at_once_and_recover_although_the_limit_is_used_up(receiver):
+    names = [f"shop-{number}" for number in range(400)]
+    targets = (target(name, "gatus", check=monitors.MONITOR_CHECK) for name in names)
+    receiver.configure(location("gatus", "json"), *targets)
+    receiver.start()
+    down, up = ([{"name": name, "state": state} for name in names] for state in ("down", "up"))
+    wrong = report("other", "down", wall_clock() + HOUR)
+    assert Counter(call_at_once(receiver, "gatus", [*down[:200], wrong, *down[200:]])) == {200: 400, 400: 1}
+    eventually(lambda: receiver.votes("gatus") == dict.fromkeys(names, DOWN))
+    eventually(lambda: 429 in call_at_once(receiver, "gatus", down))
+    assert Counter(call_at_once(receiver, "gatus", up)) == {200: len(names)}
+    eventually(lambda: receiver.votes("gatus") == dict.fromkeys(names, UP))
+
+
+def test_one_call_resolves_as_many_alerts_as_can_fire(receiver):
+    names, now = [f"shop-{number}" for number in range(monitors.MAX_ALERTS)], wall_clock()
+    receiver.configure(location("main", "alertmanager"), target(names[-1], "main"))
+    receiver.start()
+    for first in range(0, len(names), 1_000):
+        assert receiver.as_monitor("main", alert_call(now, None, names[first : first + 1_000])).status == 200
+    assert "alerts are firing" in receiver.as_monitor("main", alert_call(now)).text
+    eventually(lambda: receiver.votes("main").get(names[-1], UP)[0] == "down")
+    assert receiver.as_monitor("main", alert_call(now, now + 1, names)).status == 200
+    eventually(lambda: receiver.votes("main") == {names[-1]: UP})
+    assert receiver.as_monitor("main", alert_call(now)).status == 200

@@ -7,6 +7,10 @@ import yaml
 
 from garant.client import send_request
 from garant.time import HOUR, MINUTE, format_instant
+from shared.clock import wall_clock
+from shared.locations.monitors import REPEATS_STOPPED
+from shared.locations.setup import describe_setup
+from tests.locations.receiver import Receiver, location, target, token_of
 from tests.monitor_calls import receiving_calls
 from tests.prometheus.servers import running_server
 from tests.waiting import eventually
@@ -76,3 +80,43 @@ def test_prometheus_sends_a_sign_of_life_through_alertmanager(calls, alertmanage
         eventually(lambda: calls.signs_of_life)
     assert not calls.accepted
     assert not calls.others
+
+
+@pytest.fixture
+def receiver(topics, tmp_path):
+    started = Receiver(topics, tmp_path)
+    started.configure(location("main", "alertmanager", repeats_every_s=2), target("shop", "main"))
+    started.start()
+    yield started
+    started.kill()
+
+
+def test_an_alert_that_fires_again_counts_until_a_silence_stops_its_repeats(receiver, tmp_path):
+    def wait_for_vote(*vote):
+        eventually(lambda: receiver.votes("main") == {"shop": vote})
+
+    setup = yaml.safe_load(describe_setup("alertmanager", receiver.url, token_of("main"))[0])
+    setup["route"]["receiver"] = "garant"
+    setup["route"]["routes"][1:] = []
+    setup["route"]["routes"][0] |= {"group_interval": "1s", "repeat_interval": "1s"}
+    arguments = f"--storage.path={tmp_path / 'alerts'}", "--cluster.listen-address="
+    with running_server("prometheus-alertmanager", tmp_path, setup, "/-/ready", *arguments) as (_, address):
+        start, labels = wall_clock() - MINUTE, {"target": "shop", "garant": "outage"}
+        send_alert(address, start, start + HOUR, **labels)
+        wait_for_vote("down", "reported by Alertmanager")
+        send_alert(address, start, wall_clock(), **labels)
+        wait_for_vote("up", None)
+        send_alert(address, start, start + HOUR, **labels)  # from the second Prometheus of a pair
+        wait_for_vote("down", "reported by Alertmanager")
+
+        silence = {
+            "matchers": [{"name": "target", "value": "shop", "isRegex": False}],
+            "startsAt": format_instant(start),
+            "endsAt": format_instant(start + HOUR),
+            "createdBy": "anna",
+            "comment": "We are working on it.",
+        }
+        made = send_request("POST", f"http://{address}/api/v2/silences", silence).json()["silenceID"]
+        wait_for_vote("unknown", REPEATS_STOPPED)
+        send_request("DELETE", f"http://{address}/api/v2/silence/{made}")
+        wait_for_vote("down", "reported by Alertmanager")

@@ -18,6 +18,7 @@ from services.probe.receiver.intake import Intake
 from services.probe.receiver.routes import CALLS, location_routes
 from services.probe.receiver.settings import ReceiverSettings
 from shared.clock import wall_clock
+from shared.locations.protocol import MONITOR_PATH, PATH_PREFIX
 from shared.runtime.metrics import register_process_metrics
 from shared.runtime.stop_signal import on_stop_signal
 from shared.security.proxies import may_be_public, refuse_public
@@ -28,6 +29,8 @@ from shared.web.limits import limit_bodies
 log = structlog.get_logger()
 
 _FINISH_S = 10
+_MAX_CALL_BYTES = 10_000_000
+"""Enough for a call that resolves all alerts of a monitor."""
 _NO_SUCH_ROUTE = "There is no such route. Use the whole address that the console showed for the location."
 
 
@@ -57,7 +60,7 @@ def build_app(intake: Intake) -> ASGIApp:
     routes += [Route("/metrics", metrics), *install_routes()]
     app = Starlette(routes=routes, exception_handlers=dict.fromkeys((404, 405), no_such_route))
     app.router.redirect_slashes = False  # some monitors would follow with a GET, and so lose their report
-    return limit_bodies(app)
+    return limit_bodies(app, max_bytes={f"{PATH_PREFIX}{MONITOR_PATH}/.*": _MAX_CALL_BYTES})
 
 
 async def serve(settings: ReceiverSettings, kafka: KafkaSettings) -> None:

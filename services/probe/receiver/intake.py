@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
+from dataclasses import dataclass
+from heapq import nsmallest
 
 import structlog
 from aiokafka.errors import KafkaError
 from msgspec.structs import replace
 
 from garant.errors import InvalidRequest, OperatorError, Unavailable
-from garant.events import CheckOutcome, LocationConfigured, LocationHeard, MonitorReported
+from garant.events import CheckOutcome, LocationConfigured, LocationEvent, LocationHeard, MonitorReported
 from garant.time import MINUTE, SECOND, Instant, format_instant
 from services.probe.checks.check_result import SlotResults
 from services.probe.receiver.assignments import MAX_CLOCK_ERROR_MS, Assignments, declare_target
@@ -31,11 +34,36 @@ from shared.topics import PROBE_TARGETS
 
 log = structlog.get_logger()
 
-MAX_ALERTS = 5_000
-"""How many alerts of one monitor are remembered."""
+MAX_ALERTS = monitors.MAX_ALERTS
 _CLIENT = "garant-receiver"
 _KAFKA_WITHIN_S, _RETRY_S = 10.0, 2.0
 _NOTE_AGENT_EVERY_MS = 30 * SECOND
+
+
+@dataclass(eq=False)
+class _Call:
+    """A monitor's call that waits to be stored. `refusal` says why it was not."""
+
+    reports: Sequence[monitors.Report] | None
+    refusal: InvalidRequest | None = None
+
+
+def _apply_reports(
+    known: Mapping[str, MonitorReported], location: LocationConfigured, call: _Call, now: int
+) -> dict[str, MonitorReported]:
+    """The alerts that a call changes or adds to the `known` ones, by id. Raises InvalidRequest."""
+    changed: dict[str, MonitorReported] = {}
+    for report in call.reports or ():
+        if report.at is not None and report.at > now + MAX_SETBACK_MS:
+            at = format_instant(report.at)
+            raise InvalidRequest(f"The time {at} is in the future. Check the monitor's clock and zone.")
+        before = changed.get(report.alert_id) or known.get(report.alert_id)
+        if (after := monitors.add_report(before, location, report, now)) is not before:
+            changed[after.alert] = after
+    is_full = len(known) + sum(alert not in known for alert in changed) > MAX_ALERTS
+    if is_full and sum(monitors.is_down(one, location) for one in {**known, **changed}.values()) > MAX_ALERTS:
+        raise InvalidRequest(f"Over {MAX_ALERTS:,} alerts are firing. Send only those about outages.")
+    return changed
 
 
 class Intake:
@@ -48,6 +76,8 @@ class Intake:
         self._publisher, self._turn = Publisher(kafka, ""), asyncio.Lock()
         self._is_read, self._write_problem = False, ""
         self._results_at: dict[str, Instant] = {}
+        self._waiting: defaultdict[str, dict[_Call, None]] = defaultdict(dict)
+        """By location, the calls that Kafka does not have yet, in the order of their arrival."""
         self.assignments, self.heard = Assignments(), HeardLocations(kafka, _CLIENT)
 
     def read_problem(self) -> str:
@@ -99,13 +129,19 @@ class Intake:
         self, location: LocationConfigured, reports: Sequence[monitors.Report] | None
     ) -> None:
         """Takes the reports in a monitor's call; None is a mere sign of life. Raises InvalidRequest."""
-        async with self._publishing():
-            now, name = Instant(self._clock()), location.location
-            heard = replace(self.heard.last_call(location) or LocationHeard(name), at=now)
-            if reports is not None:
-                await self._add_reports(location, reports, now)
-                heard = replace(heard, reported_at=now)
-            await self._note(heard)
+        call, waiting = _Call(reports), self._waiting[location.location]
+        waiting[call] = None
+        try:
+            async with self._publishing():
+                # One by one, the last calls of a mass recovery would time out.
+                if call in waiting:
+                    await self._store_calls(location, calls := list(waiting))
+                    for one in calls:
+                        waiting.pop(one, None)
+        finally:
+            waiting.pop(call, None)
+        if call.refusal:
+            raise call.refusal
 
     async def note_refusal(self, location: LocationConfigured, problem: str) -> None:
         """Lets staff know why a monitor's call was refused: most monitors show that to nobody."""
@@ -115,24 +151,23 @@ class Intake:
                 heard = self.heard.last_call(location) or LocationHeard(location.location)
                 await self._note(replace(heard, problem=problem[:1_000], problem_at=now))
 
-    async def _add_reports(
-        self, location: LocationConfigured, reports: Iterable[monitors.Report], now: int
-    ) -> None:
+    async def _store_calls(self, location: LocationConfigured, calls: Iterable[_Call]) -> None:
         known, changed = self.heard.alerts(location), dict[str, MonitorReported]()
-        for report in reports:
-            if report.at is not None and report.at > now + MAX_SETBACK_MS:
-                at = format_instant(report.at)
-                raise InvalidRequest(f"The time {at} is in the future. Check the monitor's clock and zone.")
-            before = known.get(report.alert_id)
-            if (after := monitors.add_report(before, location, report, now)) is not before:
-                known[after.alert] = changed[after.alert] = after
+        heard = self.heard.last_call(location) or LocationHeard(location.location)
+        for call in calls:
+            now, call.refusal = Instant(self._clock()), None
+            try:
+                changed |= (alerts := _apply_reports(known, location, call, now))
+                known |= alerts
+                heard = replace(heard, at=now, reported_at=heard.reported_at if call.reports is None else now)
+            except InvalidRequest as error:
+                call.refusal = error
         ended = (one for one in known.values() if not monitors.is_down(one, location))
-        oldest = sorted(ended, key=lambda one: one.changes[-1].received_at)[: max(len(known) - MAX_ALERTS, 0)]
-        if len(known) - len(oldest) > MAX_ALERTS:
-            raise InvalidRequest(f"Over {MAX_ALERTS:,} alerts are firing. Send only those about outages.")
-        await self._publisher.send_location_events(changed.values(), removed=oldest)
-        for alert in changed.values():
-            self.heard.apply(alert)
+        oldest = nsmallest(len(known) - MAX_ALERTS, ended, key=lambda one: one.changes[-1].received_at)
+        events: list[LocationEvent] = [*changed.values(), heard]
+        await self._publisher.send_location_events(events, removed=oldest)
+        for event in events:
+            self.heard.apply(event)
         for alert in oldest:
             self.heard.forget(alert.location, alert.alert)
 
@@ -168,14 +203,18 @@ class Intake:
             self.assignments.targets_of(location.location),
             FORMATS[location.monitor or ""].product,
         )
-        firing = (one.name for one in self.heard.alerts(location).values() if monitors.is_down(one, location))
-        down = set(monitors.match_names(firing, location, targets).values())
+        alerts = [one for one in self.heard.alerts(location).values() if monitors.is_down(one, location)]
+        matched = monitors.match_names((one.name for one in alerts), location, targets)
+        firing = (one for one in alerts if not monitors.has_expired(one, location, self._clock()))
+        down = {matched.get(one.name) for one in firing}
+        expired = set(matched.values()) - down
         silence = monitors.explain_silence(location, self.heard.last_call(location), self._clock())
         for name, target in targets.items():
             if target.interval_s * SECOND == interval_ms:
                 has_agents = bool(monitors.without_monitors(self.assignments.locations, target.locations))
+                unknown = monitors.REPEATS_STOPPED if name in expired else silence
                 outcome, error = monitors.vote(
-                    location, product, silence, has_outage=name in down, has_agents=has_agents
+                    location, product, unknown, has_outage=name in down, has_agents=has_agents
                 )
                 required = (one.check for one in target.checks if one.required)
                 yield from (CheckOutcome(name, check, outcome, None, error) for check in required)

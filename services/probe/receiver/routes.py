@@ -18,6 +18,7 @@ from garant.events.codec import Undecodable, decode_as, encode
 from services.probe.receiver.intake import Intake
 from shared.locations import protocol
 from shared.locations.formats import read_call
+from shared.locations.monitors import Report, is_down
 
 T = TypeVar("T")
 
@@ -38,11 +39,11 @@ class RateLimit:
         self._monotonic = monotonic
         self._paid_until: dict[str, float] = {}
 
-    def check(self, location: str) -> None:
-        """Counts a call, or raises an HTTPException (429)."""
+    def check(self, location: str, extra: int = 0) -> None:
+        """Counts a call, or raises an HTTPException (429). It allows `extra` more calls at once."""
         now = self._monotonic()
         until = max(self._paid_until.get(location, now), now) + 1 / REQUESTS_A_SECOND
-        if until - now > BURST / REQUESTS_A_SECOND:
+        if until - now > (BURST + extra) / REQUESTS_A_SECOND:
             detail = f"A location may call {REQUESTS_A_SECOND} times a second. Send it again, more slowly."
             raise HTTPException(429, detail, {"Retry-After": "1"})
         self._paid_until[location] = until
@@ -82,14 +83,25 @@ def location_routes(intake: Intake) -> list[Route]:
         published = await intake.take_results(location, slots)
         return {"published": published, "left_out": sum(len(one.results) for one in slots) - published}
 
-    async def take_call(request: Request) -> object:
-        location = admit(request, is_monitor=True)
+    async def read_from_monitor(request: Request, location: LocationConfigured) -> list[Report] | None:
+        """Reads a call, and counts it unless it ends an outage: many monitors never send that again."""
+        name, reports = location.location, None
         try:
-            limit.check(location.location)
             body = await request.body()
             if request.url.query and not body:
                 raise InvalidRequest("Send a report as JSON in a POST, and a sign of life without a query.")
             reports = read_call(location.monitor or "", body) if body else None
+            return reports
+        finally:
+            known = intake.heard.known_alerts(name)
+            ended = (known.get(one.alert_id) for one in reports or () if one.state == "up")
+            if not any(alert and is_down(alert, location) for alert in ended):
+                limit.check(name, extra=len(known) + len(intake.assignments.targets_of(name)))
+
+    async def take_call(request: Request) -> object:
+        location = admit(request, is_monitor=True)
+        try:
+            reports = await read_from_monitor(request, location)
             await intake.take_call(location, reports)
         except (HTTPException, InvalidRequest) as error:
             await intake.note_refusal(

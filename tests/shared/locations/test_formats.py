@@ -12,7 +12,8 @@ from garant.events import MonitorReported
 from garant.events.codec import encode
 from garant.time import MINUTE, parse_instant
 from shared.locations.formats import FORMATS, read_call
-from shared.locations.monitors import Report, add_report, find_missed_spans
+from shared.locations.monitors import MAX_ALERTS, Report, add_report, find_missed_spans
+from shared.locations.setup import describe_setup
 from tests.locations.receiver import location
 
 START = parse_instant("2026-11-01T09:30:00Z")
@@ -119,9 +120,18 @@ def test_a_call_that_leaves_alerts_out_is_refused():
     assert "max alerts to 0" in refusal("alertmanager", group(alert(), truncatedAlerts=2))
 
 
-def test_a_call_has_at_most_a_thousand_changes():
-    assert len(read("alertmanager", group(*[alert("resolved")] * 500))) == 1_000
-    assert "over 1000 changes" in refusal("alertmanager", group(*[alert("resolved")] * 500, alert()))
+def test_a_call_is_limited_but_can_resolve_all_that_is_firing():
+    firing, resolved = [alert()] * 1_000, [alert("resolved")] * MAX_ALERTS
+    assert len(read("alertmanager", group(*firing, *resolved))) == 11_000
+    assert "over 1000 firing" in refusal("alertmanager", group(*firing, alert()))
+    assert "5000 resolved" in refusal("alertmanager", group(*resolved, alert("resolved")))
+
+
+@pytest.mark.parametrize("monitor", FORMATS)
+def test_the_text_to_paste_repeats_an_outage_as_often_as_the_location_expects(monitor):
+    usual, other = (describe_setup(monitor, "https://x.example", "a_b", minutes)[0] for minutes in (None, 77))
+    assert other.count("77") == (monitor in ("alertmanager", "grafana", "uptime-kuma", "gatus"))
+    assert other.replace("77", str(FORMATS[monitor].repeats_every_minutes)) == usual
 
 
 def test_uptime_kuma_writes_utc_whatever_its_zone_and_marks_what_it_resends():
