@@ -25,6 +25,13 @@ _silent_after = click.option(
     metavar="MINUTES",
     help="How long a monitor may go without a sign of life; 0 if it sends none.",
 )
+_repeats_every = click.option(
+    "--repeats-every",
+    "repeats_every_minutes",
+    type=click.IntRange(min=0),
+    metavar="MINUTES",
+    help="How often a monitor repeats an ongoing outage; 0 if it does not.",
+)
 
 
 @app.command("list")
@@ -41,6 +48,7 @@ def list_locations(as_json: bool) -> None:
 @click.option("--target", "targets", multiple=True, help="A target to assign to it; may be repeated.")
 @_trusted
 @_silent_after
+@_repeats_every
 @json_option
 def add_location(as_json: bool, **given: Any) -> None:
     """Add a location, and show how to set it up."""
@@ -64,6 +72,7 @@ def show_location(location: str, as_json: bool) -> None:
 @click.option("--dismiss", multiple=True, metavar="ID", help="A suggested correction that you do not want.")
 @_trusted
 @_silent_after
+@_repeats_every
 def change_location(location: str, add_target: tuple[str], remove_target: tuple[str], **given: Any) -> None:
     """Change a location's targets, or how its monitor counts."""
     given["names"] = {name: target or None for name, target in given.pop("name")}

@@ -241,6 +241,16 @@ lone_votes = Table(
 """The outages in which only the locations `monitors` voted down from `since` on. `down_at` is the instant of
 the target's change to down."""
 
+expired_outages = Table(
+    "expired_outages",
+    metadata,
+    Column("target", String(200), primary_key=True),
+    Column("down_at", BigInteger, primary_key=True),
+    Column("monitor", String(200), primary_key=True),
+)
+"""The outages that `monitor` stopped repeating without reporting their end. `down_at` is the instant of the
+target's last change to down before that."""
+
 activity = activity_table(metadata)
 
 positions = offsets_table(metadata)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from cli.local.ports import HOST, free_port, port_taken
 from garant.client import STATUS, send_request
+from tests.locations.receiver import alert_call
 from tests.oracle.clock import parse
 from tests.waiting import eventually
 from tests.year.installation import STAFF_ADDRESS, contact_address, page_text, to_ms
@@ -136,6 +137,23 @@ def _correct_false_alarm(installation):
     installation.garant("target remove vpn --yes")
 
 
+def _lose_end_of_outage(installation):
+    """A trusted Alertmanager fires again after a resolve, and is then silenced."""
+    setup = installation.garant("location add main --monitor alertmanager --trusted --repeats-every 30")
+    address, began = re.search(r"http://\S+/receiver/monitor/[\w-]+", setup)[0], to_ms(installation.now)
+    installation.garant("target add mail --location main --interval 1")
+    _cover_today(installation, "mail")
+    for call in (alert_call(began, end, ["mail"]) for end in (None, began + 1, None)):
+        eventually(lambda call=call: send_request("POST", address, call).status == 200)
+    _wait_for_state(installation, "mail", "down")
+    installation.wait(hours=1)
+    _wait_for_state(installation, "mail", "down")
+    installation.wait(hours=1)
+    eventually(lambda: STATUS.get("/unconfirmed-outages"))
+    installation.console().press("/locations/main", "This outage is over")
+    _wait_for_state(installation, "mail", "up")
+
+
 def _remove_target_that_is_down(installation):
     """Garant's agent finds a port closed for 45 minutes, within one hour: a full hour would publish them."""
     installation.garant(f"target add legacy {HOST} --check tcp:{free_port()} --interval 1")
@@ -232,11 +250,27 @@ STOPS = [
     Stop(
         "2027-05-01 07:00", _send_correction_in_console, credits={"quadri/uptime/2027-Q1": "600.00 expired"}
     ),
-    Stop("2027-06-01 07:00"),
-    Stop("2027-06-15 10:01", _remove_target_that_is_down, check=_check_downtime_until_removal),
+    Stop("2027-05-12 09:00", _lose_end_of_outage, under_review=["moser/2027-05"]),
+    Stop("2027-06-01 07:00", credits={"moser/uptime/2027-05": "100.00 held"}, under_review=["moser/2027-05"]),
+    Stop(
+        "2027-06-02 09:00",
+        _commands(
+            "target correct mail up --from 2027-05-11T22:00:00Z --until 2027-05-12T22:00:00Z "
+            "--reason 'a late copy of the alert' --yes",
+            "target remove mail --yes",
+        ),
+        credits={"moser/uptime/2027-05": "0.00 withdrawn"},
+        outdated=["moser/2027-05"],
+    ),
+    Stop(
+        "2027-06-15 10:01",
+        _remove_target_that_is_down,
+        outdated=["moser/2027-05"],
+        check=_check_downtime_until_removal,
+    ),
     Stop(
         "2027-07-01 07:00",
-        _commands(f"subscription cancel lang {CUSTOMERS['lang'].ends_on}"),
+        _commands(f"subscription cancel lang {CUSTOMERS['lang'].ends_on}", "customer corrections send"),
         credits={"moser/uptime/2027-06": "100.00 deducted"},
     ),
     # The daily limit holds Lang's credit over the last invoice. The terms forfeit what is left at the end.

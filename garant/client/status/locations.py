@@ -25,6 +25,9 @@ class RemoteLocation(Answer):
         description="The number of minutes without a call after which the location counts as silent. Null "
         "if the monitor sends no heartbeats"
     )
+    repeats_every_minutes: int | None = Field(
+        default=None, description="How often the monitor repeats an ongoing outage, or null if it does not"
+    )
     state: Literal["reporting", "silent", "new"] = Field(
         description="Whether the location is reporting. `new` means that it has never called the receiver"
     )
@@ -58,6 +61,9 @@ class ReportedName(Answer):
     state: Literal["up", "down"]
     since: TimeText
     received_at: TimeText
+    has_expired: bool = Field(
+        default=False, description="Whether the monitor has stopped repeating `down` without reporting `up`"
+    )
 
 
 class SuggestedCorrection(Answer):
@@ -114,6 +120,11 @@ class UnconfirmedOutage(Answer):
         "has been counted so far"
     )
     monitors: list[str] = Field(description="The locations that reported the outage")
+    has_expired: bool = Field(
+        default=False,
+        description="Whether a monitor, trusted or not, stopped repeating the outage without reporting its "
+        "end. The interval then includes the unmeasured time that followed",
+    )
 
 
 class CreditCheck(Answer):

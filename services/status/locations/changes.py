@@ -42,6 +42,8 @@ def apply_change(
         dismissed = {one for one in dismissed if one.rpartition("-")[0] in changes}  # see `MissedSpan.id`
     if "silent_after_minutes" in given:
         location = replace(location, silent_after_s=(change.silent_after_minutes or 0) * 60 or None)
+    if "repeats_every_minutes" in given:
+        location = replace(location, repeats_every_s=(change.repeats_every_minutes or 0) * 60 or None)
     changed = replace(
         location,
         trusted=given.get("trusted", location.trusted),

@@ -14,7 +14,14 @@ from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.locations.suggestions import suggest_corrections
 from shared.locations.heard import HeardLocations
-from shared.locations.monitors import explain_silence, is_down, match_names, vote, without_monitors
+from shared.locations.monitors import (
+    explain_silence,
+    has_expired,
+    is_down,
+    match_names,
+    vote,
+    without_monitors,
+)
 
 AGENT_SILENT_MS = 5 * MINUTE
 _PROBLEM_KEPT_MS = 15 * MINUTE
@@ -70,6 +77,7 @@ class LocationViews:
             "monitor": location.monitor,
             "trusted": location.trusted,
             "silent_after_minutes": location.silent_after_s and location.silent_after_s // 60,
+            "repeats_every_minutes": location.repeats_every_s and location.repeats_every_s // 60,
             "state": "silent" if unknown else state,
             "heard_at": heard.at,
             "reported_at": heard.reported_at,
@@ -99,23 +107,24 @@ class LocationViews:
                 location, own, targets[target], histories.get(target, TargetHistory()), now
             )
         ]
-        names = [_describe_name(location, own, matched.get(name)) for name, own in by_name.items()]
+        names = [_describe_name(location, own, matched.get(name), now) for name, own in by_name.items()]
         details = {"names": names, "suggestions": sorted(suggestions, key=lambda one: -one["ends_at"])}
         return RemoteLocationDetails.model_validate(self.describe(location, now).model_dump() | details)
 
 
 def _describe_name(
-    location: LocationConfigured, alerts: list[MonitorReported], target: str | None
+    location: LocationConfigured, alerts: list[MonitorReported], target: str | None, now: int
 ) -> dict[str, Any]:
     """A name is down while any of its `alerts` is. The first of them has arrived last."""
     name, last = alerts[0].name, [one.changes[-1] for one in alerts]
-    outages = [one.changes[-1].at for one in alerts if is_down(one, location)]
+    outages = [one for one in alerts if is_down(one, location)]
     ends = (one.at if one.state == "up" else location.cleared.get(name, 0) for one in last)
-    state, since = ("down", min(outages)) if outages else ("up", max(ends))
+    state, since = ("down", min(one.changes[-1].at for one in outages)) if outages else ("up", max(ends))
     return {
         "name": name,
         "target": target,
         "state": state,
         "since": since,
-        "received_at": last[0].received_at,
+        "received_at": alerts[0].repeated_at or last[0].received_at,
+        "has_expired": bool(outages) and all(has_expired(one, location, now) for one in outages),
     }

@@ -93,10 +93,10 @@ def location_routes(
         if not url:
             raise Conflict(_RECEIVER_OFF)
         token = new_token(location.location)
-        setup, sign_of_life = describe_setup(location.monitor, url, token)
         shown = views.describe(
             await save(replace(location, token_sha256=digest_token(token)), changed), clock()
         )
+        setup, sign_of_life = describe_setup(location.monitor, url, token, shown.repeats_every_minutes)
         return LocationToken(
             location=shown, token=token, receiver_url=url, setup=setup, sign_of_life=sign_of_life
         )
@@ -133,7 +133,9 @@ def location_routes(
                 f"location: {name} is reserved, or an agent or a target uses it; choose another name"
             )
         location = LocationConfigured(name, "", Instant(now), "", new.monitor)
-        options = LocationChange(trusted=new.trusted, silent_after_minutes=new.silent_after_minutes)
+        usual = {"repeats_every_minutes": FORMATS[new.monitor].repeats_every_minutes} if new.monitor else {}
+        given = new.model_dump(exclude_unset=True, exclude={"location", "monitor"})
+        options = LocationChange.model_validate(usual | given)
         location = apply_change(location, options, (), views.heard, now)
         return await issue_token(location, reassign(location, new.targets))
 

@@ -42,8 +42,9 @@ def unconfirmed_routes(
 
     @routes.get("/unconfirmed-outages")
     async def list_unconfirmed(target: Text = "", subscription: Text = "") -> list[UnconfirmedOutage]:
-        """The downtime that only untrusted monitors have reported, and that no correction covers: all of it,
-        or that of a `subscription` or a `target`. A correction to down confirms it."""
+        """The downtime that only untrusted monitors have reported or whose report has expired, and that no
+        correction covers: all of it, or that of a `subscription` or a `target`. A correction to down confirms
+        it."""
         consumer.check_caught_up()
         targets = await asyncio.to_thread(read_targets, subscription) if subscription else [target]
         return [
@@ -53,6 +54,7 @@ def unconfirmed_routes(
                 ends_at=format_instant(one.ends_at),
                 is_lasting=watch.is_lasting(one),
                 monitors=sorted(one.monitors),
+                has_expired=watch.has_expired(one),
             )
             for one in await watch.read_unconfirmed()
             if one.target in targets or not (target or subscription)

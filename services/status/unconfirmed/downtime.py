@@ -1,4 +1,4 @@
-"""Finds the downtime that rests on untrusted monitors alone. Times are in ms."""
+"""Finds the downtime that rests on untrusted monitors alone, or on an expired report. Times are in ms."""
 
 from __future__ import annotations
 
@@ -19,11 +19,14 @@ from shared.calendar import local_date
 LoneVotes = Mapping[tuple[str, int], tuple[int, Collection[str]]]
 """The outages that came to rest on monitors after they began. The key is the target and the outage's start;
 the value says since when only monitors vote down, and which ones."""
+Expired = Collection[tuple[str, int, str]]
+"""The outages that a monitor stopped repeating: the target, its change to down, and the monitor."""
 
 
 class ReportedSpan(NamedTuple):
     """Downtime that only the locations `monitors` vouch for. It ends with the target's last observation at
-    the latest, as it does for credits."""
+    the latest, as it does for credits. The span of an expired outage includes the unmeasured time after
+    it, in which the outage may have gone on."""
 
     target: str
     starts_at: int
@@ -31,13 +34,17 @@ class ReportedSpan(NamedTuple):
     monitors: Collection[str]
 
 
-def find_reported_spans(state: ProjectionState, lone: LoneVotes, now: int = 0) -> list[ReportedSpan]:
+def find_reported_spans(
+    state: ProjectionState, lone: LoneVotes, now: int = 0, expired: Expired = ()
+) -> list[ReportedSpan]:
     """The spans of all targets, whether they were corrected or not. Those of one target ascend. With `now`,
     an outage that goes on lasts until then, as it does in the figures of an open period."""
     concerned = {target for target, _ in lone}
     spans: list[ReportedSpan] = []
     for target, history in state.targets.items():
-        for span in _walk(state, target, lone, now) if history.monitors or target in concerned else ():
+        for span in (
+            _walk(state, target, lone, now, expired) if history.monitors or target in concerned else ()
+        ):
             if spans and (spans[-1].target, spans[-1].ends_at) == (target, span.starts_at):
                 before = spans.pop()
                 span = before._replace(ends_at=span.ends_at, monitors={*before.monitors, *span.monitors})
@@ -45,18 +52,27 @@ def find_reported_spans(state: ProjectionState, lone: LoneVotes, now: int = 0) -
     return spans
 
 
-def _walk(state: ProjectionState, target: str, lone: LoneVotes, now: int) -> Iterator[ReportedSpan]:
+def _walk(
+    state: ProjectionState, target: str, lone: LoneVotes, now: int, expired: Expired
+) -> Iterator[ReportedSpan]:
     history, terms = state.targets[target], state.terms
     line, last = history.timeline, None  # the latest downtime, until the target is up again
     ends = [*line.changed_at, lasting_until(line, now).observed_until][1:]
+    monitors: Collection[str] = ()
+    has_expired = False
     for at, end, seen, causes in zip(line.changed_at, ends, line.states, history.causes, strict=True):
         if seen != "down":
             last = None if seen == "up" else last
+            if last and has_expired and at < end:
+                last = last._replace(starts_at=at, ends_at=end)
+                yield last
             continue
         # A change without any votes continues the outage that unmeasured time has interrupted.
-        first = last.monitors if last and not causes else history.monitors.get(at)
+        first = monitors if last and not causes else history.monitors.get(at)
         since, monitors = (at, first) if first else lone.get((target, at), (at, ()))
-        span = ReportedSpan(target, since, end, monitors if state.trusted.isdisjoint(monitors) else ())
+        has_expired = any((target, at, monitor) in expired for monitor in monitors)
+        is_doubtful = has_expired or state.trusted.isdisjoint(monitors)
+        span = ReportedSpan(target, since, end, monitors if is_doubtful else ())
         # Short unmeasured time counts as down only because of the downtime on both of its sides.
         if last and (beside := last.monitors or (span.monitors if since == at else ())):
             bridge_ms = terms.bridge_hours(local_date(last.ends_at, terms.zone)) * HOUR

@@ -1,13 +1,14 @@
-"""Notices outages that come to rest on monitors alone after they began.
+"""Notices outages that come to rest on monitors alone after they began, and outages whose report expires.
 
-That happens when the agents die, or when they see the target up again but the monitor's call about that was
-lost, so that a tie keeps the target down. Only the latest results show it, so the database remembers it.
+The first happens when the agents die, or when they see the target up again but the monitor's call about that
+was lost, so that a tie keeps the target down. Only the latest results show either, so the database remembers.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
+from bisect import bisect_right
+from collections import Counter, defaultdict
 from typing import Any
 
 from msgspec.structs import replace
@@ -15,12 +16,14 @@ from sqlalchemy import Engine, select
 
 from garant.client.conditions import ConditionCase
 from garant.events import TargetConfigured
-from garant.time import MINUTE, SECOND
+from garant.time import DAY, MINUTE, SECOND
+from services.sla.projections.measures.timeline import Timeline
 from services.status.history.projection import PageProjection
 from services.status.site.model import Month, Site
-from services.status.tables import lone_votes
+from services.status.tables import expired_outages, lone_votes
 from services.status.targets.latest_results import LatestResults, Results
 from services.status.unconfirmed.downtime import (
+    Expired,
     LoneVotes,
     ReportedSpan,
     find_reported_spans,
@@ -30,7 +33,7 @@ from shared.calendar import day_start, period_containing
 from shared.clock import Clock
 from shared.conditions.declarations import Finding
 from shared.database import insert_missing, read_transaction, write_transaction
-from shared.locations.monitors import REPORTED_BY
+from shared.locations.monitors import REPEATS_STOPPED, REPORTED_BY
 
 _ALONE_MS = 5 * MINUTE
 """A monitor may notice this much later than the agents that an outage is over."""
@@ -52,6 +55,19 @@ def judge_votes(
     return since, monitors, any(outcome == "up" for _, outcome in recent)
 
 
+def _find_expired_votes(target: TargetConfigured, results: Results) -> dict[str, int]:
+    """The monitors that have stopped repeating an outage of the target, each with its latest slot (ms)."""
+    checks = [one.check for one in target.checks if one.required]
+    votes = ((at, results.get((at, check))) for at in target.locations for check in checks)
+    return {at: vote.slot for at, vote in votes if vote and vote.error == REPEATS_STOPPED}
+
+
+def _last_outage(line: Timeline, until: int) -> int:
+    """The instant (ms) of the last change to down up to `until`, or `until` itself if there is none."""
+    numbers = reversed(range(bisect_right(line.changed_at, until)))
+    return next((line.changed_at[number] for number in numbers if line.states[number] == "down"), until)
+
+
 def _mark_breach(month: Month, spans: list[ReportedSpan], zone: str) -> Month:
     period = period_containing(month.month, month.length)
     start, end = day_start(period.first, zone), day_start(period.end, zone)
@@ -69,45 +85,58 @@ class MonitorWatch:
         self._engine, self._projection, self._results, self._clock = engine, projection, results, clock
         self._seen_until: dict[tuple[str, int], int] = {}
         """For each outage that lasts, when an agent saw it last. A new process knows only its start."""
-        self._disputed: dict[str, list[str]] = {}
-        """By monitor, the targets that it keeps down although another location votes up."""
+        self._questions: dict[tuple[str, str], dict[str, int]] = {}
+        """By condition and monitor, the targets that staff are asked about, each with its outage's start."""
         self._lone: LoneVotes = {}
+        self._expired: Expired = ()
         self.asked_at = clock()
         """When billing last asked about credits, or else when this process started."""
 
     @property
     def has_monitors(self) -> bool:
-        """Whether any location is a monitor that staff do not trust."""
-        return any(one.monitor and not one.trusted for one in self._projection.state.locations.values())
+        """Whether any location is a monitor that staff do not trust, or whose reports can expire."""
+        locations = self._projection.state.locations.values()
+        return any(one.monitor and (not one.trusted or one.repeats_every_s) for one in locations)
 
     async def read_spans(self) -> list[ReportedSpan]:
         """Looks at the latest votes, and returns all downtime that rests on monitors alone."""
-        state, before, rows = self._projection.state, self._seen_until, []
-        self._seen_until, self._disputed = {}, {}
+        state, before, rows, expired = self._projection.state, self._seen_until, [], []
+        self._seen_until, self._questions = {}, defaultdict(dict)
         for target, configured in state.configured.items():
-            if (history := state.targets.get(target)) and history.timeline.states[-1:] == ["down"]:
-                at, results = history.timeline.changed_at[-1], self._results.of(target)
+            if (history := state.targets.get(target)) is None:
+                continue
+            line, results = history.timeline, self._results.of(target)
+            if line.states[-1:] == ["down"]:
+                at = line.changed_at[-1]
                 known = before.get((target, at), at)
                 since, monitors, is_disputed = judge_votes(configured.event, results, known, self._clock())
                 self._seen_until[target, at] = since
                 if monitors:
                     rows.append({"target": target, "down_at": at, "since": since, "monitors": monitors})
-                for monitor in monitors if is_disputed else ():
-                    self._disputed.setdefault(monitor, []).append(target)
-        self._lone = await asyncio.to_thread(self._remember, rows)
-        return find_reported_spans(state, self._lone)
+                for monitor in monitors:
+                    self._questions["monitor_stuck" if is_disputed else "monitor_alone", monitor][target] = at
+            for monitor, slot in _find_expired_votes(configured.event, results).items():
+                at = self._questions["outage_expired", monitor][target] = _last_outage(line, slot)
+                if at < slot:
+                    expired.append({"target": target, "down_at": at, "monitor": monitor})
+        self._lone, self._expired = await asyncio.to_thread(self._remember, rows, expired)
+        return self._find_spans()
+
+    def _find_spans(self, now: int = 0) -> list[ReportedSpan]:
+        return find_reported_spans(self._projection.state, self._lone, now, self._expired)
 
     def spans_until_now(self) -> list[ReportedSpan]:
         """The downtime that rests on monitors alone, by the votes that were read last. Needs no database."""
         # The caller computes its figures a moment later, when a lasting outage has grown.
-        return find_reported_spans(self._projection.state, self._lone, self._clock() + MINUTE)
+        return self._find_spans(self._clock() + MINUTE)
 
     def mark_breaches(self, site: Site) -> Site:
         """Returns the public page with a mark on each breach that includes unconfirmed downtime."""
-        state, components = self._projection.state, dict(site.components)
-        spans = list(leave_out_corrected(find_reported_spans(state, self._lone), state.targets))
+        components, spans = dict(site.components), defaultdict(list)
+        for span in leave_out_corrected(self._find_spans(), self._projection.state.targets):
+            spans[span.target].append(span)
         for config in self._projection.config.components:
-            own = [span for span in spans if span.target in config.targets]
+            own = [span for target in config.targets for span in spans[target]]
             if own and (component := components.get(config.id)):
                 months = tuple(_mark_breach(month, own, site.zone) for month in component.months)
                 components[config.id] = replace(component, months=months)
@@ -118,26 +147,42 @@ class MonitorWatch:
         return list(leave_out_corrected(await self.read_spans(), self._projection.state.targets))
 
     def is_lasting(self, span: ReportedSpan) -> bool:
-        """Whether the span is the latest part of an outage that goes on."""
+        """Whether the span is the latest part of an outage that goes on, or may go on."""
         line = self._projection.state.targets[span.target].timeline
-        return line.states[-1] == "down" and span.ends_at >= line.observed_until
+        is_open = any(span.target in self._questions.get(("outage_expired", at), ()) for at in span.monitors)
+        return (is_open or line.states[-1] == "down") and span.ends_at >= line.observed_until
+
+    def has_expired(self, span: ReportedSpan) -> bool:
+        """Whether the span is part of an outage that a monitor stopped repeating."""
+        line = self._projection.state.targets[span.target].timeline
+        first, end = (bisect_right(line.changed_at, at) for at in (span.starts_at, span.ends_at - 1))
+        changes = _last_outage(line, span.starts_at), *line.changed_at[first:end]
+        return any((span.target, at, monitor) in self._expired for at in changes for monitor in span.monitors)
 
     async def find_conditions(self) -> list[Finding]:
-        """Finds the targets with unconfirmed outages that are over, the monitors that seem stuck, and a
-        billing that does not ask: it would hold nothing if it had never reached this service."""
+        """Finds the targets with unconfirmed outages that are over, the monitors whose open outages
+        are in doubt, and a billing that does not ask: it would hold nothing if it had never reached this
+        service."""
         is_unasked = self.has_monitors and self._clock() - self.asked_at > _ASKED_WITHIN_MS
         ended = Counter(one.target for one in await self.read_unconfirmed() if not self.is_lasting(one))
         return [
             *([("billing_not_asking", ConditionCase())] if is_unasked else ()),
             *(("outages_unconfirmed", ConditionCase(subject=one, value=n)) for one, n in ended.items()),
-            *(
-                ("monitor_stuck", ConditionCase(subject=monitor, detail=", ".join(targets)))
-                for monitor, targets in self._disputed.items()
-            ),
+            *((name, self._ask(monitor, targets)) for (name, monitor), targets in self._questions.items()),
         ]
 
-    def _remember(self, rows: list[dict[str, Any]]) -> LoneVotes:
-        with (write_transaction if rows else read_transaction)(self._engine) as connection:
-            insert_missing(connection, lone_votes, rows)
+    def _ask(self, monitor: str, targets: dict[str, int]) -> ConditionCase:
+        """The case of a monitor's open outages. Staff hear of it again each day, and when there are more."""
+        stage = len(targets).bit_length() + max(self._clock() - min(targets.values()), 0) // DAY
+        listed = ", ".join(sorted(targets)[:10])
+        return ConditionCase(subject=monitor, value=len(targets), stage=stage, detail=listed)
+
+    def _remember(
+        self, lone: list[dict[str, Any]], expired: list[dict[str, Any]]
+    ) -> tuple[LoneVotes, Expired]:
+        with (write_transaction if lone or expired else read_transaction)(self._engine) as connection:
+            insert_missing(connection, lone_votes, lone)
+            insert_missing(connection, expired_outages, expired)
             stored = connection.execute(select(lone_votes))
-            return {(row.target, row.down_at): (row.since, row.monitors) for row in stored}
+            votes = {(row.target, row.down_at): (row.since, row.monitors) for row in stored}
+            return votes, {tuple(row) for row in connection.execute(select(expired_outages))}

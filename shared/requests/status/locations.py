@@ -15,13 +15,20 @@ _SilentAfter = Annotated[
     Field(ge=0, le=10_080, description="For a monitor that sends a sign of life; 0 or null: it sends none"),
 ]
 """It takes 0 because `garant.client` leaves out the fields of a body that are None."""
+_RepeatsEvery = Annotated[
+    int | None,
+    Field(ge=0, le=1_440, description="How often a monitor repeats an ongoing outage; 0 or null: never"),
+]
 
 
 class NewLocation(RequestBody):
+    """A location to add. Without `repeats_every_minutes`, a monitor gets the interval in its setup text."""
+
     location: str = Field(pattern=f"^{TARGET}$")
     monitor: str | None = Field(default=None, description="The format of another monitor; null: an agent")
     trusted: bool = Field(default=False, description="Whether a monitor's outages need no confirmation")
     silent_after_minutes: _SilentAfter = None
+    repeats_every_minutes: _RepeatsEvery = None
     targets: list[_Name] = Field(default=[], description="The targets to assign to it")
 
 
@@ -30,6 +37,7 @@ class LocationChange(RequestBody):
 
     trusted: bool = False
     silent_after_minutes: _SilentAfter = None
+    repeats_every_minutes: _RepeatsEvery = None
     targets: list[_Name] = Field(default=[], description="All the targets that are assigned to it")
     names: dict[_Name, _Name | None] = Field(
         default={}, description="The target for a monitor's name, which is assigned, too; null undoes that"

@@ -227,6 +227,11 @@ def test_the_commands_add_change_and_remove_a_location(
     assert garant("location remove paris") == "removed: paris\n"
     assert garant("location list").split()[-4:] == ["kuma", "json", "new", "2"]
 
+    assert "repeat_interval: 5m" in garant("location add main --monitor alertmanager")
+    assert "repeats every minutes: 5\n" in garant("location change main --trusted")
+    assert "repeats" not in garant("location change main --repeats-every 0")
+    assert "repeat_interval: 2m" in garant("location add other --monitor alertmanager --repeats-every 2")
+
 
 def test_the_receiver_is_watched_only_while_a_location_exists(topics: KafkaSettings, tmp_path: Path) -> None:
     nowhere = f"http://127.0.0.1:{free_port()}"

@@ -16,6 +16,7 @@ from services.status.targets.latest_results import LatestResult
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
+from shared.locations.monitors import REPEATS_STOPPED
 from shared.requests.status.locations import CreditTotal
 from tests.audit.test_other_terms import explain
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
@@ -49,9 +50,9 @@ def trust(location, trusted=True):
     return LocationConfigured(location, "digest", START, "anna", "uptime-kuma", trusted)
 
 
-def unconfirmed(page, lone=None):
+def unconfirmed(page, lone=None, expired=()):
     now = page.projection.state
-    parts = leave_out_corrected(find_reported_spans(now, lone or {}), now.targets)
+    parts = leave_out_corrected(find_reported_spans(now, lone or {}, expired=expired), now.targets)
     return [((one.starts_at - START) / HOUR, (one.ends_at - START) / HOUR) for one in parts]
 
 
@@ -283,3 +284,45 @@ def test_an_outage_lasts_until_now_only_while_its_target_is_reported(now, end):
     page = page_of(down(1, KUMA), observed(at(2)))
     (span,) = find_reported_spans(page.projection.state, {}, at(now))
     assert span.ends_at == at(end)
+
+
+@pytest.mark.parametrize(
+    ("events", "hours"),
+    [
+        ([down(1, KUMA), gap(2), observed(at(9))], [(1, 9)]),
+        ([down(1, KUMA), gap(2), up(30), down(31, KUMA), gap(32), up(33)], [(1, 30)]),
+        ([down(1, KUMA), gap(2), down(3, KUMA), up(4)], [(1, 3)]),
+        ([down(1, KUMA), up(2)], [(1, 2)]),  # the expiry has ended a tie
+        ([down(0.5, KUMA), gap(0.75), down(1), gap(2), up(3)], [(0.75, 3)]),
+        ([down(1, KUMA, AGENT), up(2)], []),
+        ([down(1, KUMA), gap(2), up(3), corrected(at(1.5), at(3), "up")], [(1, 1.5)]),
+    ],
+)
+def test_an_expired_outage_and_the_gap_after_it_are_unconfirmed_despite_trust(events, hours):
+    assert unconfirmed(page_of(trust("kuma"), *events), expired={("app", at(1), "kuma")}) == hours
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
+async def test_staff_are_asked_about_a_trusted_monitors_outage_until_they_have_decided(engine):
+    target = TargetConfigured("app", "App", "app", 60, (Check("monitor", True),), ("kuma",), 2, 2, "anna")
+    page = page_of(target, replace(trust("kuma"), repeats_every_s=300), down(1, KUMA))
+
+    async def after_restart(hour, outcome, error=None):
+        page.record(observed(at(hour)))
+        votes = SimpleNamespace(
+            of=lambda _: {("kuma", "monitor"): LatestResult(at(hour), outcome, None, error)}
+        )
+        watch = MonitorWatch(engine, page.projection, votes, lambda: at(hour))
+        assert watch.has_monitors
+        spans = [(one.ends_at, watch.has_expired(one)) for one in await watch.read_unconfirmed()]
+        return [(name, case.stage) for name, case in await watch.find_conditions()], spans
+
+    assert await after_restart(1.05, "down", KUMA.error) == ([], [])
+    assert await after_restart(2, "down", KUMA.error) == ([("monitor_alone", 1)], [])
+    assert await after_restart(25, "down", KUMA.error) == ([("monitor_alone", 2)], [])
+    page.record(gap(26))
+    assert await after_restart(27, "unknown", REPEATS_STOPPED) == ([("outage_expired", 2)], [(at(27), True)])
+    page.record(up(28), corrected(at(1), at(27), "down"))
+    assert await after_restart(29, "up") == ([("outages_unconfirmed", 0)], [(at(28), True)])
+    page.record(corrected(at(27), at(28), "up"))
+    assert await after_restart(30, "up") == ([], [])

@@ -35,7 +35,7 @@ def show(request: StaffRequest, location: str) -> Response:
         is_local=is_local(url),
         target_names=TargetPicker(request, sources=("console",)).probed,
         unreported=[one for one in details.targets if details.monitor and one not in reported],
-        setup=describe_setup(details.monitor, url or "", "•" * 12),
+        setup=describe_setup(details.monitor, url or "", "•" * 12, details.repeats_every_minutes),
     )
 
 
@@ -73,8 +73,11 @@ def assign_name(request: StaffRequest, location: str) -> Response:
 
 @SCREEN.post("/{location}/settle", Role.OPERATIONS, Role.ADMIN)
 def settle(request: StaffRequest, location: str) -> Response:
-    """Ends the outage of the name in `clear`, or drops the suggested correction in `dismiss`."""
+    """Ends the outage of the name in `clear` or all expired ones, or drops the suggestion in `dismiss`."""
     body = {field: [value] for field in ("clear", "dismiss") if (value := request.form.values.get(field))}
+    if "clear_expired" in request.form.values:
+        names = request.status.call(GET_LOCATION, location).names
+        body["clear"] = [one.name for one in names if one.has_expired]
     return _save(request, location, body) or show(request, location)
 
 

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from shared.locales.locale import Locale
-from shared.locations.monitors import NEVER_CALLED, NO_OUTAGE_REPORTED, NO_SIGN_OF_LIFE, REPORTED_BY
+from shared.locations.monitors import (
+    NEVER_CALLED,
+    NO_OUTAGE_REPORTED,
+    NO_SIGN_OF_LIFE,
+    REPEATS_STOPPED,
+    REPORTED_BY,
+)
 
 _REASONS = {
     "refused": "refused",
@@ -51,6 +57,7 @@ _REASONS = {
     NEVER_CALLED: "never_called",
     NO_SIGN_OF_LIFE: "no_sign_of_life",
     NO_OUTAGE_REPORTED: "no_outage_reported",
+    REPEATS_STOPPED: "repeats_stopped",
     REPORTED_BY: "reported",
 }
 """What begins a reason, and the end of the names of its texts. The first that fits counts."""
