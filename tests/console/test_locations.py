@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import httpx2 as httpx
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from cli.publish import publish_events
 from garant.client import STATUS, ServiceClient
 from garant.client.status.locations import GET_RECEIVER
 from garant.time import HOUR, MINUTE, format_instant
@@ -17,10 +20,12 @@ from services.console.access.people import LOCAL_PEOPLE
 from shared.clock import wall_clock
 from shared.locales.locale import LANGUAGES
 from shared.locations.formats import FORMATS
+from shared.settings import KafkaSettings
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.crawler import signed_in_client
 from tests.databases import SetClock
+from tests.locations.receiver import location as configured_location
 from tests.waiting import WITHIN_S, eventually
 
 ODD_NAME = '<img src=x> "Shop" & {co}'
@@ -239,3 +244,35 @@ def test_without_a_receiver_the_page_says_how_to_switch_it_on(
     page = console.get("/locations/new").text
     assert "<code>garant run receiver</code>" in page
     assert 'name="location"' not in page
+
+
+def test_expired_outages_end_together_and_wait_for_a_decision(ida, olga, installation):
+    address, names = add_monitor("muted", trusted=True), ("till", "gate")
+    for name in names:
+        STATUS.post("/targets", {"name": name, "locations": ["muted"], "interval_s": 1})
+        report(address, name=name, state="down")
+    eventually(lambda: all(STATUS.get(f"/targets/{name}")["state"] == "down" for name in names))
+    hasty = configured_location("muted", "json", trusted=True, repeats_every_s=1)  # the form takes minutes
+    kafka = KafkaSettings(bootstrap=f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
+    with ThreadPoolExecutor() as other_thread:  # the browser has this thread's event loop
+        other_thread.submit(asyncio.run, publish_events(kafka, [hasty], "/test")).result()
+    eventually(lambda: all(STATUS.get("/unconfirmed-outages", target=name) for name in names))
+
+    olga.goto("/targets/till")
+    expect(olga.get_by_role("region", name="Unconfirmed outages").get_by_role("checkbox")).not_to_be_checked()
+    olga.get_by_role("link", name="first end it on the location’s page").click()
+    expect(olga.get_by_role("region", name="Latest reports").get_by_text("outage no longer")).to_have_count(2)
+    assert find_accessibility_problems(olga) == []
+    olga.get_by_role("button", name="End all that are no longer repeated").click()
+    eventually(lambda: all(STATUS.get(f"/targets/{name}")["state"] == "up" for name in names))
+    for name in names:
+        olga.goto(f"/targets/{name}")
+        olga.get_by_role("region", name="Unconfirmed outages").get_by_role("checkbox").check()
+        olga.get_by_role("button", name="Confirm the selected outages").click()
+        expect(olga.get_by_text("Outages confirmed: 1.")).to_be_visible()
+        assert STATUS.get("/unconfirmed-outages", target=name) == []
+
+    ida.goto("/locations/muted/change")
+    ida.get_by_label("Repeats an outage every").fill("7")
+    ida.get_by_role("button", name="Save").click()
+    expect(ida.get_by_text("at least every 7")).to_be_visible()
