@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from babel.units import format_unit
-from markupsafe import Markup
+from markupsafe import Markup, escape
 
 from garant.time import MINUTE, SECOND, format_instant
 from services.status.pages.plain_text import one_line
@@ -18,15 +18,18 @@ from shared.locales import locale
 from shared.locales.durations import nowrap
 from shared.locales.locale import LANGUAGES, Language
 
-_TIME = Markup(
-    '<time{id} datetime="{machine}"><span class="tl">{local}</span><span class="tu">{utc}</span></time>'
-)
 _format_unit = lru_cache(maxsize=1_024)(format_unit)
 
 
 def read_translations(language: Language) -> dict[str, Any]:
     """All translations of a language, by key."""
     return locale.read_translations("services.status.pages", "translations", language)
+
+
+def _time_element(ms: int, local: str, utc: str, id: str = "") -> Markup:
+    named = f' id="{escape(id)}"' if id else ""
+    spans = f'<span class="tl">{escape(local)}</span><span class="tu">{escape(utc)}\u00a0UTC</span>'
+    return Markup(f'<time{named} datetime="{format_instant(ms)}">{spans}</time>')  # noqa: S704 - escaped above
 
 
 class Locale(locale.Locale):
@@ -64,12 +67,7 @@ class Locale(locale.Locale):
 
     def time(self, ms: int, zone_name: str, id: str = "") -> Markup:
         """An instant as a <time> element with the local time and UTC; the stylesheet shows the chosen one."""
-        return _TIME.format(
-            id=Markup(' id="{}"').format(id) if id else "",
-            machine=format_instant(ms),
-            local=self.instant(ms, zone_name),
-            utc=f"{self.instant(ms, 'UTC')}\u00a0UTC",
-        )
+        return _time_element(ms, self.instant(ms, zone_name), self.instant(ms, "UTC"), id)
 
     def minute(self, ms: int, zone_name: str) -> Markup:
         """Like `time`, but without seconds."""
@@ -83,8 +81,7 @@ class Locale(locale.Locale):
             same_day = f"{self.short_day(local_date(start, zone))},\u00a0"
             return first if first == last else f"{first} – {last.removeprefix(same_day)}"
 
-        utc = f"{write('UTC')}\u00a0UTC"
-        return _TIME.format(id="", machine=format_instant(start), local=write(zone_name), utc=utc)
+        return _time_element(start, write(zone_name), write("UTC"))
 
     def length(self, ms: int) -> str:
         """A duration in words, to the nearest minute: "2 hours 5 minutes". A shorter one has seconds."""

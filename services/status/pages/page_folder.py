@@ -4,6 +4,7 @@ each whole or not at all."""
 from __future__ import annotations
 
 import shutil
+import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
@@ -25,8 +26,8 @@ change."""
 _CALM_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
 the count is over 20, which is for at most ten seconds after the last change."""
-_BUSY_TURNS = 20
-"""While the page is busy, every file gets its turn within about this many writes."""
+_BUSY_TURNS, _TURN_S = 20, 1.0
+"""While the page is busy, each write takes on a twentieth of the files, but only for a second."""
 
 _REMOVABLE = (
     *("??/components/*/index.html", "??/groups/*/index.html", "??/incidents/*/index.html"),
@@ -65,6 +66,7 @@ class PageFolder:
         """Brings the folder up to date with `site`: first the urgent files that show something new, then the
         others and the pages whose time is old, the longest waiting first. Once `is_outdated` says so, the
         rest is left to the next call. Returns the paths that were written or removed. Raises OSError."""
+        turn_ends = time.monotonic() + _TURN_S
         changed = [one.id for one in site.components.values() if self._has_new_condition(one)]
         forgotten = _CALM_PER_S * abs(site.written_at - self._counted_at) / 1_000
         self._recent_changes = min(max(self._recent_changes - forgotten, 0) + len(changed), _RECENT_MOST)
@@ -80,9 +82,10 @@ class PageFolder:
                 later.append(file)
         later.sort(key=lambda file: self._as_of(file) + (OLD_AFTER_MS if self._is_current(file) else 0))
         paths = list[str]()
-        at_least = max(FILES_AT_LEAST, len(files) // _BUSY_TURNS if self.is_busy else 0)
-        for number, file in enumerate([*urgent, *later]):
-            if number >= len(urgent) + at_least and is_outdated():
+        turn = len(files) // _BUSY_TURNS if self.is_busy else 0
+        for number, file in enumerate([*urgent, *later], -len(urgent)):
+            is_due = number < FILES_AT_LEAST or (number < turn and time.monotonic() < turn_ends)
+            if not is_due and is_outdated():
                 break
             self._write_file(file, site)
             paths.append(file.path)

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from email.utils import format_datetime
-from functools import cache
+from functools import cache, partial
 from importlib.resources import files
 from typing import Any
 from urllib.parse import urlsplit
@@ -22,7 +22,7 @@ from services.status.pages.overall_state import component_state, count, overall_
 from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.text_links import feed_html, linked_paragraphs
 from services.status.pages.timeline import describe_outages, list_own_entries
-from services.status.site.model import Component, ConditionChange, Site
+from services.status.site.model import Component, ConditionChange, Day, Site
 from shared.locales.locale import Language
 from shared.profile.brand_files import brand_files
 
@@ -75,18 +75,26 @@ class PageRenderer:
             **content,
         }
         parts: Any = _environment().get_template("parts.html").make_module(context)
+        formats = locale.formats
 
         def component_line(component: Component, with_bars: bool) -> Markup:
             key = ("component", component.id, language, way, with_bars)
-            depends = (self.shown_values(component), site.zone, locale.formats)
+            depends = (self.shown_values(component), site.zone, formats)
             return self._fragment(key, depends, lambda: parts.component_line(component, with_bars))
 
         def change_entry(change: ConditionChange) -> Markup:
             key = ("change", change.id, language, way)
-            depends = (change, site.components[change.component].name, site.zone, locale.formats)
+            depends = (change, site.components[change.component].name, site.zone, formats)
             return self._fragment(key, depends, lambda: parts.change_entry(change))
 
-        return fill_template(template, **context, component_line=component_line, change_entry=change_entry)
+        def day_rows(days: Sequence[Day], has_gaps: bool, caller: Callable[[Day], Markup]) -> Markup:
+            """The rows of a table of days, the newest first. Most rows are the same for all components."""
+            shown = (day for day in reversed(days) if day.figure.window_ms > 0)
+            rows = (self._fragment((day, language, has_gaps), formats, partial(caller, day)) for day in shown)
+            return Markup("".join(rows))  # noqa: S704 - each row is markup
+
+        fragments = {"component_line": component_line, "change_entry": change_entry, "day_rows": day_rows}
+        return fill_template(template, **context, **fragments)
 
     def message(
         self,

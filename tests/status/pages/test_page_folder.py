@@ -11,7 +11,7 @@ import pytest
 
 from garant.client.status.targets import Condition
 from garant.time import parse_instant
-from services.status.pages.page_folder import PageFolder
+from services.status.pages.page_folder import FILES_AT_LEAST, PageFolder
 from services.status.site.model import Component, Site
 from shared.locales.locale import LANGUAGES
 from tests.status import sites
@@ -105,6 +105,23 @@ def test_no_page_is_older_than_a_minute_however_fast_things_change(tmp_path: Pat
     for page in tmp_path.rglob("*.html"):
         as_of = re.search(r'id="as-of" datetime="([^"]+)"', page.read_text())
         assert as_of is None or parse_instant(as_of[1]) > now - 60 * SECOND, page
+
+
+def test_while_many_components_flap_each_write_is_small_and_every_page_gets_its_turn(tmp_path: Path) -> None:
+    site = sites.site([sites.component(f"c{number}", sites.same("Shop")) for number in range(21)])
+    pages = PageFolder(tmp_path)
+    waiting = {path for path in pages.write(site) if path.endswith(".html")}
+    for now in range(NOW + 3 * SECOND, NOW + 60 * SECOND, 3 * SECOND):
+        for component in site.components.values():
+            site = with_component(site, msgspec.structs.replace(component, since=now), now)
+        paths = pages.write(site, lambda: True)
+        assert "index.html" in paths
+        assert sum("/components/" in path for path in paths) <= FILES_AT_LEAST
+        waiting -= set(paths)
+    assert not waiting
+
+    calm = with_component(site, gone_down(site, "c7"), now + 11 * SECOND)
+    assert "it/components/c7/index.html" in pages.write(calm, lambda: True)[:-FILES_AT_LEAST]
 
 
 def test_a_deleted_page_is_written_again(tmp_path: Path) -> None:

@@ -127,6 +127,26 @@ async def test_pages_are_renewed_without_a_change_and_show_a_new_incident_at_onc
         await until(lambda: "Slow answers" in pages.front())
 
 
+async def test_a_busy_writer_rests_until_staff_write_and_then_finishes_unasked(pages, monkeypatch):
+    monkeypatch.setattr(PageFolder, "is_busy", True)
+    monkeypatch.setattr("services.status.pages.page_folder.FILES_AT_LEAST", 1)
+    monkeypatch.setattr(page_writer, "BUSY_EVERY_S", 3_600.0)
+    monkeypatch.setattr(page_writer, "WRITE_EVERY_S", 3_600.0)
+    pages.catch_up()
+    async with pages.writing():
+        await until((pages.folder / "index.html").exists)
+        first = pages.writer.site
+        pages.writer.request_write()
+        await asyncio.sleep(0.5)
+        assert pages.writer.site is first
+
+        pages.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
+        await until(lambda: list(pages.folder.glob("it/incidents/*/index.html")))
+        assert not (pages.folder / "it/subscribe").exists()
+        monkeypatch.setattr(page_writer, "BUSY_EVERY_S", 0.0)
+        await until((pages.folder / "it/subscribe").exists)
+
+
 async def test_a_folder_that_cannot_be_written_is_reported_and_tried_again(
     pages: Pages, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,0 +1,48 @@
+"""However many outages there are, pages stay small, and links lead to every outage."""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import urljoin
+
+from garant.events import TargetStateChanged
+from garant.time import SECOND
+from services.status.pages.page_files import PageFile, SiteFiles
+from services.status.pages.renderer import PageRenderer
+from tests.sla.story import instant
+from tests.status.projected_page import ProjectedPage
+
+DAY = "en/history/2026-11/20/"
+
+
+def files_after(outages: int) -> dict[str, PageFile]:
+    """The files of a page whose only component had so many outages today."""
+    page = ProjectedPage({"shop": ("app",)})
+    for number in range(2 * outages):
+        at = instant(instant("2026-11-20 10:00") + number * 5 * SECOND)
+        page.record(TargetStateChanged("app", at, "up" if number % 2 else "down", at, ()))
+    files = SiteFiles(page.at("2026-11-20 12:00"), "en", PageRenderer()).all()
+    return {file.path.removesuffix("index.html"): file for file in files}
+
+
+def test_links_lead_from_a_component_to_each_outage_on_small_pages(monkeypatch) -> None:
+    monkeypatch.setattr("services.status.pages.page_files._PART_LINKS", 2, raising=False)
+    files, waiting, seen = files_after(420), {"en/components/shop/"}, dict[str, str]()
+    while waiting:
+        path = waiting.pop()
+        seen[path] = files[path].render().decode()
+        links = re.findall(r'<a href="([./]*history/[^"#]*)"', seen[path])
+        waiting |= {urljoin(path, link) for link in links} - seen.keys()
+
+    assert max(len(html.encode()) for html in seen.values()) < 200_000
+    assert "and 370 more" in seen.pop("en/components/shop/")
+    history = "".join(seen.values())
+    changes = re.findall(r'id="c-(\w+)"', history)
+    assert (history.count("<article"), len(changes), len(set(changes))) == (420, 840, 840)
+
+
+def test_further_outages_leave_the_earlier_parts_of_a_day_as_they_are() -> None:
+    before, after = files_after(420), files_after(460)
+    of_day = [path for path in after if path.startswith(DAY)]
+    changed = [path for path in of_day if path not in before or before[path].shows != after[path].shows]
+    assert changed == [f"{DAY}8/", DAY]
