@@ -159,7 +159,7 @@ class _Writer:
             yield self.text("dependents"), self._locale.number(about.dependents.customers)
             if (left_ms := about.dependents.least_left_ms) is not None:
                 yield self.text("least_left"), self.duration(left_ms) if left_ms else self.text("nothing")
-        if about.type == "target.down" and not all(one.maintenance_until for one in about.targets):
+        if not all(one.maintenance_until or one.up_at for one in about.targets):
             yield self.text("what_to_do"), self.text("down_advice")
 
     def _target(self, one: AlertedTarget) -> Iterator[str]:

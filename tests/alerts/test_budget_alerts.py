@@ -48,7 +48,8 @@ def test_of_two_thresholds_crossed_while_the_service_was_stopped_the_higher_is_r
     here.up()
     here.wait(30)
     here.start()
-    assert here.titles() == ["90% of the error budget used: A-1", "Back up: app"]
+    assert here.titles() == ["90% of the error budget used: A-1", "Down: app"]
+    assert here.titles() == ["Back up: app"]
     assert here.alerts(5) == []
 
 
@@ -91,7 +92,7 @@ def test_customers_who_are_imported_after_an_outage_are_no_news(engine):
     here.down()
     here.wait(200)
     here.up()
-    assert here.titles() + here.titles(1) == ["Back up: app"]
+    assert here.titles() + here.titles(1) == ["Down: app", "Back up: app"]
     here.publish(started())
     assert here.alerts(1) == []
     here.start()
@@ -113,7 +114,7 @@ def test_an_outage_that_the_journal_gets_late_is_still_a_cause(engine):
     here.down()
     here.wait(110)
     here.up()
-    assert here.titles() + here.titles(10) == ["Back up: app"]
+    assert here.titles() + here.titles(10) == ["Down: app", "Back up: app"]
     here.is_sla_away = False
     assert here.titles(1) == ["Half of the error budget used: A-1"]
 

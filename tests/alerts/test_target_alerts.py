@@ -115,7 +115,8 @@ def test_a_restart_repeats_nothing_and_reports_what_happened_meanwhile(engine, k
     here.wait(3)
     here.up("app", "mail")
     here.start(keeps_snapshot=keeps_snapshot)
-    assert here.titles(1) == ["Back up: app and mail", "Down: db"]
+    assert here.titles(1) == ["Back up: app", "Down: db and mail"]
+    assert here.titles() == ["Back up: mail"]
 
 
 @ON_BOTH
@@ -193,3 +194,31 @@ def test_a_state_that_is_dated_far_ahead_hides_no_outage(engine):
     assert here.alerts(1) == []
     here.down()
     assert here.titles(1) == ["Down: app"]
+
+
+def test_targets_that_fail_again_do_not_delay_the_alert_about_a_new_one(engine):
+    here = Installation(engine, targets=("app", "web", "db"))
+    for target in ("app", "web") * 3:
+        here.down(target)
+        here.alerts(0.2)
+        here.up(target)
+        here.alerts(0.2)
+    here.down("db")
+    assert here.titles(0.1) == ["Down: db"]
+
+
+def test_an_outage_that_ends_while_its_alert_is_held_back_is_still_told_as_down(engine):
+    others = [f"app-{number}" for number in range(BURST)]
+    here = Installation(engine, targets=[*others, "db"])
+    for target in others:
+        here.down(target)
+        here.alerts(0.1)
+    here.down("db")
+    assert here.alerts(1) == []
+    here.up("db")
+    assert here.alerts(1) == []
+    (down,) = here.alerts(3)
+    assert down.title == "Down: db"
+    assert "Was down for 1 min" in words(down)
+    assert "Restore the service" not in words(down)
+    assert here.titles(0.1) + here.titles(60) == ["Back up: db"]

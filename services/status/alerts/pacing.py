@@ -3,13 +3,27 @@ whatever has joined it."""
 
 from __future__ import annotations
 
-from garant.time import MINUTE
+from collections.abc import Iterable, Sequence
+
+from garant.client.support.staff_alerts import SETTLED_MINUTES
+from garant.time import HOUR, MINUTE
 from services.status.alerts.checkpoints import Checkpoints, Finding, RecentAlerts, checkpoint_of
 
 BURST, _BURST_WITHIN_MS, _AFTER_BURST_MS = 5, 30 * MINUTE, 5 * MINUTE
+SETTLED_MS = SETTLED_MINUTES * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE
 """How long customers wait for each other who cross a threshold later than the first ones, in the same
 outage."""
+
+
+def is_third_outage(starts: Sequence[int]) -> bool:
+    """Whether the last of the outages that began at `starts` (ms) is the third within an hour: flapping."""
+    return len(starts) >= 3 and starts[-3] > starts[-1] - HOUR
+
+
+def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
+    """The sort of a message about failures. Repeats within an hour are paced apart, to delay no new one."""
+    return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 
 def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:

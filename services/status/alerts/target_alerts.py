@@ -14,17 +14,16 @@ from msgspec.structs import replace
 
 from garant.client.support.staff_alerts import (
     MAX_LISTED,
-    SETTLED_MINUTES,
     AlertedTarget,
     Dependents,
     FailedCheck,
     TargetsChanged,
 )
-from garant.time import HOUR, MINUTE
+from garant.time import MINUTE
 from services.status.alerts.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
+from services.status.alerts.pacing import SETTLED_MS, down_sort, is_third_outage
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
 
-_FLAPPING_OUTAGES, _FLAPPING_WITHIN_MS = 3, HOUR
 AFTER_MAINTENANCE_MS = 5 * MINUTE
 """It takes some probes to confirm that a target came up at the end of its maintenance."""
 
@@ -43,13 +42,15 @@ def find_target_alerts(
     changes = sorted(filter(None, every), key=_unplanned_first)
     sort: Literal["target.up", "target.down"]
     for sort in ("target.up", "target.down"):
-        if chosen := [each for each in changes if (each[0].up_at is None) == (sort == "target.down")]:
+        if chosen := [each for each in changes if (each[1].down_at is None) == (sort == "target.up")]:
             reached = {("target", target.target): alerted for target, alerted in chosen}
-            yield Finding(reached, sort, partial(_describe, sort, [each[0] for each in chosen], dependents))
+            told_until = (checkpoint_of(checkpoints, *key, TargetAlerted()).until for key in reached)
+            pace = sort if sort == "target.up" else down_sort("target", told_until, now)
+            yield Finding(reached, pace, partial(_describe, sort, [each[0] for each in chosen], dependents))
 
 
-def _unplanned_first(change: _Change) -> tuple[bool, int, str]:
-    return change[0].maintenance_until is not None, change[0].down_at, change[0].target
+def _unplanned_first(change: _Change) -> tuple[bool, bool, int, str]:
+    return change[0].maintenance_until is not None, change[0].is_flapping, change[0].down_at, change[0].target
 
 
 def _describe(
@@ -69,13 +70,12 @@ def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Ch
     if not new:
         return None
     last = new[-1]
-    lately = sum(one.starts_at > last.starts_at - _FLAPPING_WITHIN_MS for one in target.outages)
-    is_flapping = alerted.is_flapping or lately >= _FLAPPING_OUTAGES
-    if last.ends_at is not None and not (is_flapping and now - last.ends_at < SETTLED_MINUTES * MINUTE):
-        if alerted.down_at is not None and last.ends_at <= alerted.down_at:
-            return None
+    is_flapping = alerted.is_flapping or is_third_outage([one.starts_at for one in target.outages])
+    if last.ends_at is not None and not (is_flapping and now - last.ends_at < SETTLED_MS):
         shown = _summarize(target, new, now, up_at=last.ends_at, has_checks=alerted.down_at is None)
-        return shown, TargetAlerted(last.ends_at)
+        if alerted.down_at is None:  # it ended before staff were told: "Down" still precedes "Back up"
+            return shown, TargetAlerted(new[0].starts_at, last.starts_at)
+        return (shown, TargetAlerted(last.ends_at)) if last.ends_at > alerted.down_at else None
     is_known = alerted.down_at is not None and (alerted.is_flapping or last.starts_at <= alerted.down_at)
     if is_known and not _has_outlasted(target, last, alerted, now):
         return None
