@@ -83,7 +83,7 @@ def test_staff_see_a_stuck_reply_and_emails_over_the_budget(tmp_path, clean_envi
         set_deadline(engine, ticket, None, None, response="met")
         with write_transaction(engine) as connection:
             for name in "abcde":
-                queue_email(connection, name, "status-change", outgoing_email(name))
+                queue_email(connection, name, "status-incident", outgoing_email(name))
         browser = new_console(tmp_path, clock)
         sign_in(browser)
         stuck = "Reply to anna@demo.example hasn’t been sent yet"

@@ -11,7 +11,7 @@ from sqlalchemy import Engine
 
 from garant.time import DAY, HOUR, MINUTE, Instant
 from services.support.email.sending.outbox import queue_email, record_result, select_due_emails
-from services.support.email.sending.sending_limits import compute_budget
+from services.support.email.sending.sending_limits import TO_SUBSCRIBERS, compute_budget, count_over_budget
 from services.support.email.sending.smtp_client import Accepted
 from services.support.gauges import update_gauges
 from services.support.mail_servers.options import NO_LIMITS, SendingLimits
@@ -68,7 +68,7 @@ def test_only_a_providers_relay_is_limited_by_default(
 
 
 def test_people_come_first_however_long_bulk_email_has_waited(engine: Engine) -> None:
-    order = ["reply", "invoice", "status-change", "statement", "status-confirm"]
+    order = ["reply", "invoice", "status-incident", "statement", "status-change", "status-confirm"]
     for days, purpose in enumerate(order):
         queue(engine, purpose, at=NOW - days * DAY)
     assert send_due(engine, NO_LIMITS) == order
@@ -81,11 +81,11 @@ def test_bulk_email_over_the_budget_goes_out_later(
     queue(engine, "status-confirm", 3)
     assert send_due(engine, limits) == ["status-confirm"]
     queue(engine, "invoice", 5)
-    queue(engine, "status-change", 12)
-    assert Counter(send_due(engine, limits)) == {"invoice": 5, "status-change": 10}
+    queue(engine, "status-incident", 12)
+    assert Counter(send_due(engine, limits)) == {"invoice": 5, "status-incident": 10}
     queue(engine, "reply", 6)
     assert send_due(engine, limits, NOW + period - 1) == ["reply"] * 6
-    assert Counter(send_due(engine, limits, NOW + period)) == {"status-change": 2, "status-confirm": 1}
+    assert Counter(send_due(engine, limits, NOW + period)) == {"status-incident": 2, "status-confirm": 1}
 
 
 def test_an_email_over_the_budget_says_so_and_raises_no_alert(engine: Engine) -> None:
@@ -112,9 +112,29 @@ async def test_a_reply_passes_a_batch_in_progress(engine: Engine, relay: Relay) 
 
 
 async def test_delivery_stops_at_the_budget(engine: Engine, relay: Relay) -> None:
-    queue(engine, "status-change", 9)
+    queue(engine, "status-incident", 9)
     async with delivering(engine, relay, replace(SHARED_ADDRESS, limits=SendingLimits(6))):
         await until(lambda: len(relay.accepted) >= 4)
         queue(engine, "reply")
         await until(lambda: read_states(engine)["reply.0"] == "accepted")
     assert Counter(read_states(engine).values()) == {"accepted": 5, "waiting": 5}
+
+
+def test_ups_and_downs_leave_half_of_the_limit_to_other_bulk_email(engine: Engine) -> None:
+    queue(engine, "status-change", 16)
+    assert send_due(engine, SendingLimits(20)) == ["status-change"] * 5
+    assert send_due(engine, SendingLimits(20)) == []
+    with write_transaction(engine) as connection:
+        assert count_over_budget(connection, 20, NOW, TO_SUBSCRIBERS) == 11
+    needed = {"status-incident": 4, "invoice": 3, "statement": 3}
+    for purpose, count in needed.items():
+        queue(engine, purpose, count)
+    assert Counter(send_due(engine, SendingLimits(20))) == needed
+
+
+def test_ups_and_downs_to_one_subscriber_do_not_overtake_each_other(engine: Engine) -> None:
+    with write_transaction(engine) as connection:
+        for at, (name, to) in enumerate([("down", "anna"), ("up", "anna"), ("other", "beat")], NOW - 3):
+            email = replace(outgoing_email(name, date_ms=at), to=f"{to}@demo.example")
+            queue_email(connection, name, "status-change", email)
+    assert [send_due(engine, NO_LIMITS) for _ in range(2)] == [["down", "other"], ["up"]]

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Row, case, select, update
+from sqlalchemy import ColumnElement, Connection, Row, case, exists, select, update
 
 from garant.client.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from garant.errors import InvalidRequest, NotFound
@@ -26,7 +26,7 @@ from services.support.email.sending.packed_emails import (
     unpack_dependants,
     unpack_emails,
 )
-from services.support.email.sending.sending_limits import BULK, BULK_ORDER, fit_into_budget
+from services.support.email.sending.sending_limits import AUTOMATIC, BULK, BULK_ORDER, fit_into_budget
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpResult
 from services.support.email.writing.brand_email import brand_email, read_brand
 from services.support.email.writing.compose_email import Email, compose_email
@@ -60,7 +60,13 @@ class DueEmail(Struct, frozen=True):
     deferred_at: int | None
 
 
-_columns = outgoing_emails.c
+_columns, _earlier = outgoing_emails.c, outgoing_emails.alias().c
+_WOULD_OVERTAKE = _columns.purpose.in_(AUTOMATIC) & exists().where(
+    _earlier.recipient == _columns.recipient,
+    _earlier.created_at.between(_columns.created_at - GIVE_UP_MS, _columns.created_at - 1),
+    (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,  # joined: use the recipient's index
+)
+"""A subscriber gets ups and downs in order, so that the last one is true."""
 
 
 def queue_email(
@@ -149,6 +155,7 @@ def _find_first_of_each_purpose(
     due = (
         select(_columns.next_attempt_at, _columns.id, _columns.purpose)
         .where(_columns.state == "waiting", is_due(outgoing_emails, now), _columns.id.not_in(in_progress))
+        .where(~_WOULD_OVERTAKE)
         .order_by(_columns.purpose, _columns.next_attempt_at, _columns.id)
         .limit(limit)
     )

@@ -17,15 +17,18 @@ from services.support.tables import outgoing_emails
 _DOCUMENTS = ("invoice", "credit-note", "terms")
 _REPORTS = ("statement", "credit")
 TO_CUSTOMERS = _DOCUMENTS + _REPORTS
-TO_SUBSCRIBERS = ("status-change", "status-incident", "status-maintenance", "status-corrected")
+_BY_STAFF = ("status-incident", "status-maintenance", "status-corrected")
+AUTOMATIC = ("status-change",)
+TO_SUBSCRIBERS = AUTOMATIC + _BY_STAFF
 CONFIRMATIONS = ("status-confirm",)
-BULK_ORDER = (_DOCUMENTS, TO_SUBSCRIBERS, _REPORTS, CONFIRMATIONS)
+BULK_ORDER = (_DOCUMENTS, _BY_STAFF, _REPORTS, AUTOMATIC, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
 
 _c = outgoing_emails.c
 
 _BULK_PERCENT = 75
+_AUTOMATIC_PERCENT = 25  # a part of the bulk share, so the rest is left however much components flap
 _CONFIRMATION_PERCENT = 5
 
 
@@ -53,16 +56,19 @@ def fit_into_budget(
 ) -> int:
     """How many of `wanted` bulk emails with these purposes may go out at `now` (ms). The emails whose ids are
     `in_progress` count as sent."""
-    counts = select(func.count(), func.count().filter(_c.purpose.in_(CONFIRMATIONS)))
+    shares = (func.count().filter(_c.purpose.in_(one)) for one in (CONFIRMATIONS, AUTOMATIC))
+    counts = select(func.count(), *shares)
     for period, limit in ((MINUTE, limits.per_minute), (DAY, limits.per_day)):
         if limit and wanted:
             # With OR, the database would read each email instead of the index.
             conditions = (_c.sent_at > now - period, _c.id.in_(in_progress))
             rows = [connection.execute(counts.where(one)).one() for one in conditions]
-            sent, confirmations = map(sum, zip(*rows, strict=True))
+            sent, confirmations, automatic = map(sum, zip(*rows, strict=True))
             left = compute_budget(
                 limit, confirmations, sent - confirmations, for_confirmations=purposes == CONFIRMATIONS
             )
+            if purposes == AUTOMATIC:
+                left = min(left, max(0, max(1, limit * _AUTOMATIC_PERCENT // 100) - automatic))
             wanted = min(wanted, left)
     return wanted
 
@@ -70,5 +76,7 @@ def fit_into_budget(
 def count_over_budget(connection: Connection, per_day: int, now: int, purposes: Sequence[str]) -> int:
     """How many waiting emails with these purposes exceed what is left of the daily budget at `now` (ms)."""
     query = select(func.count()).where(_c.state == "waiting", _c.purpose.in_(purposes))
-    waiting = connection.execute(query).scalar_one()
-    return waiting - fit_into_budget(connection, SendingLimits(per_day), now, purposes, waiting)
+    both = query.add_columns(func.count().filter(_c.purpose.in_(AUTOMATIC)))
+    (waiting, automatic), limits = connection.execute(both).one(), SendingLimits(per_day)
+    wanted = waiting - automatic + fit_into_budget(connection, limits, now, AUTOMATIC, automatic)
+    return int(waiting) - fit_into_budget(connection, limits, now, purposes, wanted)
