@@ -3,7 +3,8 @@ keys announces everything once. Pure functions."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 
 from msgspec import Struct
@@ -14,6 +15,7 @@ from services.status.site.model import DAYS, MONTHS, ConditionChange, Correction
 from shared.calendar import add_months, dates, local_date, month_of
 
 _KNOWN = (Condition.UP, Condition.DOWN)
+Turns = Mapping[str, Sequence[ConditionChange]]
 
 
 class Announcement(Struct, frozen=True):
@@ -65,19 +67,23 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
                 yield Announcement(key, correction.at, (component.id,), correction)
 
 
-def differs_from_last_known(site: Site, change: ConditionChange) -> bool:
-    """Whether the component's last known condition was another one. It is the same where the component was up
-    both before and after an unmeasured time."""
-    last = next(
-        (
-            one.condition
-            for month in sorted(site.changes, reverse=True)
-            for one in site.changes[month]
-            if one.component == change.component and one.at < change.at and one.condition in _KNOWN
-        ),
-        Condition.UP,
-    )
-    return last is not change.condition
+def find_turns(site: Site) -> Turns:
+    """Each component's changes from up to down and back, the oldest first. A component that is up both before
+    and after an unmeasured time has not turned."""
+    turns: dict[str, list[ConditionChange]] = {}
+    for month in sorted(site.changes):
+        for one in reversed(site.changes[month]):
+            own = turns.setdefault(one.component, [])
+            if one.condition in _KNOWN and one.condition is not (own[-1].condition if own else Condition.UP):
+                own.append(one)
+    return turns
+
+
+def differs_from_last_known(site: Site, change: ConditionChange, turns: Turns | None = None) -> bool:
+    """Whether the component's last known condition was another one. Pass `turns` to ask more than once."""
+    own = (turns or find_turns(site)).get(change.component, ())
+    index = bisect_left(own, change.at, key=lambda one: one.at)
+    return (own[index - 1].condition if index else Condition.UP) is not change.condition
 
 
 def outage_ms(site: Site, change: ConditionChange) -> int | None:

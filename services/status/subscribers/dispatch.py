@@ -7,7 +7,8 @@ killed in between has notified nobody, and the next one finds what was notified.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Sequence
+import time
+from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Any
 
@@ -15,26 +16,28 @@ import structlog
 from sqlalchemy import Connection, Engine, delete, func, or_, select
 
 from garant.time import DAY, Instant
+from services.status.alerts.checkpoints import Checkpoints, TargetAlerted, read_checkpoints, write_checkpoints
 from services.status.metrics import ANNOUNCEMENTS
 from services.status.site.model import ConditionChange, Site
 from services.status.subscribers.announcements import (
     Announcement,
+    Turns,
     differs_from_last_known,
     find_announcements,
+    find_turns,
     group_for_email,
 )
 from services.status.subscribers.notifications import change_body
+from services.status.subscribers.paced_changes import PREFIX, PacedMessage, find_messages
+from services.status.subscribers.paced_changes import STALE_MS as STALE_MS
 from services.status.subscribers.subscriptions import list_subscribers
-from services.status.subscribers.webhooks import queue_calls
+from services.status.subscribers.webhooks import queue_calls, queue_chat_message
 from services.status.tables import announced, notifications, subscribers, webhooks
-from shared.database import Clock, insert_missing, write_transaction
+from shared.database import Clock, insert_missing, lock_name, write_transaction
 from shared.runtime.failpoints import failpoint
 
 log = structlog.get_logger()
 
-STALE_MS = 3 * DAY
-"""Nobody is notified of what is older: a page that was off for a week, or a component that now has other
-targets, does not send out its past."""
 _DELETE_AFTER_MS = 427 * DAY
 """Longer than anything stays on the page."""
 _FIRST_START = "began"
@@ -48,6 +51,7 @@ class Dispatcher:
     def __init__(self, engine: Engine, clock: Clock) -> None:
         self._engine, self._clock = engine, clock
         self._known: set[str] = set()
+        self._checkpoints: Checkpoints = {}
 
     def dispatch(self, site: Site) -> int:
         """Announces what is new on `site`; returns how many announcements that makes.
@@ -60,12 +64,23 @@ class Dispatcher:
         found = list(find_announcements(site, now - STALE_MS))
         keys = {*(one.key for one in found), *(f"component/{one}" for one in site.components)}
         fresh: list[Announcement] = []
-        if keys - self._known:
+        turns = find_turns(site)
+        if keys - self._known or any(find_messages(site, turns, self._checkpoints, now)):
             with write_transaction(self._engine) as connection:
-                fresh = _note(connection, site, found, keys, now)
-                _queue(connection, site, fresh, now)
+                lock_name(connection, "announcements")
+                fresh = _note(connection, site, found, keys - self._known, turns, now)
+                checkpoints = read_checkpoints(connection)
+                # People hear of a component from its first fresh change on.
+                changed = {("component", one.components[0]) for one in fresh if one.kind == "change"}
+                reached: Checkpoints = dict.fromkeys(changed - checkpoints.keys(), TargetAlerted())
+                messages = list(find_messages(site, turns, {**checkpoints, **reached}, now))
+                for message in messages:
+                    reached = {**reached, **message.checkpoints}
+                write_checkpoints(connection, reached, now)
+                _queue(connection, site, fresh, messages, now)
                 _delete_old(connection, now)
                 failpoint("status.dispatch.queued")
+            self._checkpoints = {**checkpoints, **reached}
         self._known = keys
         for one in fresh:
             ANNOUNCEMENTS.labels(one.kind).inc()
@@ -74,25 +89,25 @@ class Dispatcher:
 
     async def run(self, site: Callable[[], Site | None], gather_s: float, beat: Callable[[], None]) -> None:
         """Dispatches until it is cancelled or the database fails. `site` gives the latest page that has all
-        events. What follows within `gather_s` is announced together, but the first page is taken at once:
-        what comes after it is not history."""
-        dispatched: Site | None = None
+        events; it is renewed every minute, which also releases what was held back. Changes within `gather_s`
+        are announced together. Incidents and maintenance do not wait, nor does the first page."""
+        last: Site | None = None
+        due_at = None
         while True:
             beat()
-            if site() is not dispatched:
-                if dispatched is not None:
-                    await asyncio.sleep(gather_s)
-                dispatched = site()
-                if dispatched is not None:
-                    await asyncio.to_thread(self.dispatch, dispatched)
-            await asyncio.sleep(_CHECK_EVERY_S)
+            if (page := site()) is not None and page is not last:
+                due_at = due_at or time.monotonic() + gather_s
+                can_wait = last and (last.incidents, last.maintenance) == (page.incidents, page.maintenance)
+                if not can_wait or time.monotonic() >= due_at:
+                    await asyncio.to_thread(self.dispatch, page)
+                    last, due_at = page, None
+            await asyncio.sleep(min(gather_s, _CHECK_EVERY_S) if due_at else _CHECK_EVERY_S)
 
 
 def _note(
-    connection: Connection, site: Site, found: Sequence[Announcement], keys: Collection[str], now: Instant
+    connection: Connection, site: Site, found: list[Announcement], keys: set[str], turns: Turns, now: Instant
 ) -> list[Announcement]:
-    """Stores `keys`, sorted, so that instances which do that together cannot block each other. Returns
-    what subscribers are to be notified of."""
+    """Stores `keys`, and returns what subscribers are to be notified of."""
     rows = [{"key": key, "at": now} for key in sorted({_FIRST_START, *keys})]
     new = set(insert_missing(connection, announced, rows))
     added = set() if _FIRST_START in new else new
@@ -105,7 +120,9 @@ def _note(
         for one in found
         if one.key in new
         and not (one.components and added.issuperset(f"component/{id}" for id in one.components))
-        and (not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject))
+        and (
+            not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject, turns)
+        )
     ]
 
 
@@ -116,31 +133,36 @@ def _first_subscribed_at(connection: Connection) -> int | None:
     return min((at for at in oldest if at is not None), default=None)
 
 
-def _queue(connection: Connection, site: Site, fresh: Sequence[Announcement], now: Instant) -> None:
-    """Queues a call for each webhook and an email for each subscriber that a change concerns."""
-    if not fresh:
-        return
+def _queue(
+    connection: Connection, site: Site, fresh: list[Announcement], messages: list[PacedMessage], now: Instant
+) -> None:
+    """Queues a call for each webhook and an email for each subscriber that the news concerns."""
     queue_calls(connection, site, fresh, now)
-    if not site.url:  # nobody can have subscribed, and an email could not say how to unsubscribe
+    for message in messages:
+        queue_chat_message(connection, site, message, now)
+    unpaced = [one for one in fresh if one.kind != "change"]
+    if not site.url or not (unpaced or messages):  # without a URL, an email could not say how to unsubscribe
         return
     bodies: dict[tuple[str, str], dict[str, Any]] = {}
     rows = []
     for subscriber in list_subscribers(connection):
-        wanted = [one for one in fresh if one.concerns(subscriber.components, subscriber.confirmed_at)]
-        for number, group in enumerate(group_for_email(wanted)):
-            digest, language = _digest(one.key for one in group), subscriber.language
-            if (digest, language) not in bodies:
-                bodies[digest, language] = change_body(site, group, language)
-            rows.append(
-                {
-                    "id": f"change/{digest}/{subscriber.subscriber}",
-                    "purpose": "change",
-                    "recipient": subscriber.subscriber,
-                    "body": bodies[digest, language],
-                    "due_at": now + number,
-                }
-            )
+        who, choice = subscriber.subscriber, (subscriber.components, subscriber.confirmed_at)
+        groups = group_for_email(one for one in unpaced if one.concerns(*choice))
+        emails = [(f"change/{_digest(group)}", group, set[int]()) for group in groups]
+        emails += [(f"{PREFIX}{one.number}", *one.select(*choice)) for one in messages]
+        for due_at, (id, group, outdated) in enumerate((one for one in emails if one[1]), now):
+            if (key := (_digest(group), subscriber.language)) not in bodies:
+                bodies[key] = change_body(site, group, subscriber.language)
+            body = bodies[key] | {"replaces": _withdraw(connection, [f"{PREFIX}{n}/{who}" for n in outdated])}
+            row = {"id": f"{id}/{who}", "purpose": "change", "recipient": who, "body": body, "due_at": due_at}
+            rows.append(row)
     insert_missing(connection, notifications, rows)
+
+
+def _withdraw(connection: Connection, ids: list[str]) -> list[str]:
+    """Deletes notifications. Returns their ids and those that they replaced, for support may have any."""
+    deleted = delete(notifications).where(notifications.c.id.in_(ids)).returning(notifications.c.body)
+    return ids and ids + [id for body in connection.scalars(deleted) for id in body["replaces"]]
 
 
 def _delete_old(connection: Connection, now: Instant) -> None:
@@ -148,5 +170,5 @@ def _delete_old(connection: Connection, now: Instant) -> None:
     connection.execute(delete(announced).where(announced.c.at < now - _DELETE_AFTER_MS, kinds))
 
 
-def _digest(keys: Iterable[str]) -> str:
-    return sha256("\n".join(sorted(keys)).encode()).hexdigest()[:32]
+def _digest(group: Iterable[Announcement]) -> str:
+    return sha256("\n".join(sorted(one.key for one in group)).encode()).hexdigest()[:32]

@@ -17,12 +17,12 @@ from garant.client.support.notifications import ERASE_SUBSCRIBER_EMAILS, QUEUE_S
 from garant.time import MINUTE, Instant
 from services.status import metrics
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed
+from services.status.subscribers.paced_changes import PREFIX
 from services.status.subscribers.subscriptions import delete_unconfirmed, unsubscribe
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.database.queues import rest_until_work
-from shared.requests.support.status_notifications import MAX_NOTIFICATIONS
 from shared.runtime.failpoints import failpoint
 from shared.web.handover import keep_handing_over
 from shared.web.support_client import Refusal, SupportClient
@@ -31,6 +31,7 @@ log = structlog.get_logger()
 
 _CHECK_EVERY_S = 1.0
 _RETRY_S = 3.0
+_AT_ONCE = 20  # support sends nothing of a request until it has written all its emails
 
 
 class QueuedNotification(NamedTuple):
@@ -70,7 +71,7 @@ def _delete_unconfirmed(engine: Engine, clock: Clock) -> None:
 
 
 async def _deliver_due(engine: Engine, support: SupportClient, clock: Clock) -> int:
-    """Hands over what is due, at most a hundred; returns how many there were. Raises SupportAway."""
+    """Hands over what is due, ups and downs last; returns how many there were. Raises SupportAway."""
     due = await asyncio.to_thread(_read_due, engine, clock())
     if emails := [one for one in due if one.purpose != "erase"]:
         bodies = [one.email for one in emails if one.email is not None]
@@ -89,9 +90,9 @@ def _read_due(engine: Engine, now: Instant) -> list[QueuedNotification]:
         c = notifications.c
         number = select(func.count()).select_from(notifications)
         metrics.NOTIFICATIONS_WAITING.set(connection.execute(number).scalar_one())
-        due = select(notifications).where(c.due_at <= now).order_by(c.due_at, c.id).limit(MAX_NOTIFICATIONS)
+        due = select(notifications).where(c.due_at <= now).order_by(c.id.startswith(PREFIX), c.due_at, c.id)
         found = []
-        for row in connection.execute(due).all():
+        for row in connection.execute(due.limit(_AT_ONCE)).all():
             address = _find_address(connection, row.purpose, row.recipient, now)
             email = addressed(row.body, row.id, row.recipient, *address) if address else None
             found.append(QueuedNotification(row.id, row.purpose, row.recipient, email))

@@ -3,7 +3,7 @@ queued without the subscriber's address."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from garant.client.status.maintenance import Phase
@@ -18,6 +18,7 @@ from shared.requests.support.status_notifications import MAX_NAME_LENGTH, MAX_TE
 CONFIRM_WITHIN_MS = 48 * HOUR
 _PARAGRAPHS_MOST = 100
 _NAMES_MOST = 1_000
+_CHANGES_MOST = 50  # longer emails take support so long to write that an incident would wait
 
 
 def change_body(site: Site, group: tuple[Announcement, ...], language: Language) -> dict[str, Any]:
@@ -65,8 +66,7 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
     subject = group[0].subject
     match subject:
         case ConditionChange():
-            changes = [one.subject for one in group if isinstance(one.subject, ConditionChange)]
-            return _components_changed(site, changes, language)
+            return _components_changed(site, group, language)
         case PostedUpdate():
             return _incident_update(site, subject, language)
         case MaintenanceWindow():
@@ -90,9 +90,10 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
 
 
 def _components_changed(
-    site: Site, changes: Iterable[ConditionChange], language: Language
+    site: Site, group: Sequence[Announcement], language: Language
 ) -> messages.ComponentsChanged:
-    in_order = sorted(changes, key=lambda one: one.at)[:_NAMES_MOST]
+    changes = [one.subject for one in group if isinstance(one.subject, ConditionChange)]
+    in_order = sorted(changes, key=lambda one: one.at)[:_CHANGES_MOST]
     return messages.ComponentsChanged(
         condition="down" if in_order[0].condition is Condition.DOWN else "up",
         components=tuple(
@@ -103,6 +104,7 @@ def _components_changed(
             )
             for one in in_order
         ),
+        unlisted=len(changes) - len(in_order),
     )
 
 

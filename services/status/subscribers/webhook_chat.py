@@ -44,8 +44,10 @@ def chat_body(title: str, lines: Sequence[str] = (), link: tuple[str, str] | Non
     return msgspec.json.encode({"text": "\n".join(parts), "blocks": blocks, "unfurl_links": False}).decode()
 
 
-def announcement_chat_body(site: Site, announcement: Announcement, language: Language) -> str:
-    """An announcement in the words of the page's feeds."""
+def announcement_chat_body(
+    site: Site, announcement: Announcement, language: Language, *others: Announcement
+) -> str:
+    """An announcement in the words of the page's feeds. `others` are components that changed likewise."""
     locale, subject = LOCALES[language], announcement.subject
     if isinstance(subject, Correction):
         name = locale.label(site.components[subject.component].name, subject.component)
@@ -54,6 +56,10 @@ def announcement_chat_body(site: Site, announcement: Announcement, language: Lan
     else:
         entry = feed_entry(subject, site, locale)
         title, lines, path = entry.title, entry.text.split("\n"), entry.link
+    if others:
+        ids = [one.components[0] for one in (announcement, *others)]
+        title, path = f"{title} (+{len(others)})", ""
+        lines = [locale.label(site.components[id].name, id) for id in ids]
     link = (locale.text("status"), f"{site.url}/{language}/{path}") if site.url else None
     return chat_body(title, lines, link)
 

@@ -19,6 +19,7 @@ from garant.time import DAY, Instant, format_instant
 from services.status.publishing.idempotency import find_repeated
 from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
+from services.status.subscribers.paced_changes import PREFIX, PacedMessage
 from services.status.subscribers.webhook_chat import announcement_chat_body, chat_body
 from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOptions
 from services.status.tables import webhook_calls, webhooks
@@ -116,7 +117,8 @@ def stop_webhook(connection: Connection, hook: str, why: str, now: Instant) -> N
 def queue_calls(
     connection: Connection, site: Site, announcements: Sequence[Announcement], now: Instant
 ) -> None:
-    """Queues a call to each webhook that wants an announcement, in the caller's transaction."""
+    """Queues a call to each webhook that wants an announcement, in the caller's transaction. Chats get
+    changes of condition from `queue_chat_message` instead."""
     hooks = connection.execute(_ACTIVE.where(webhooks.c.announcements)).all()
     bodies = {one.key: _announcement_body(site, one, now) for one in announcements} if hooks else {}
     for hook in hooks:
@@ -124,10 +126,22 @@ def queue_calls(
         wanted = {
             one.key: bodies[one.key] if is_json else announcement_chat_body(site, one, hook.language)
             for one in announcements
-            if one.concerns(hook.components, hook.created_at)
+            if one.concerns(hook.components, hook.created_at) and (is_json or one.kind != "change")
         }
         if wanted:
             _append_calls(connection, hook, wanted, now)
+
+
+def queue_chat_message(connection: Connection, site: Site, message: PacedMessage, now: Instant) -> None:
+    """Queues a call to each chat that the message concerns, and drops the waiting calls that it outdates."""
+    chats = _ACTIVE.where(webhooks.c.announcements, webhooks.c.format != "json")
+    for hook in connection.execute(chats).all():
+        changes, outdated = message.select(hook.components, hook.created_at)
+        if changes:
+            is_outdated = webhook_calls.c.announcement.in_([f"{PREFIX}{number}" for number in outdated])
+            connection.execute(delete(webhook_calls).where(is_waiting_for(hook.hook), is_outdated))
+            body = announcement_chat_body(site, changes[0], hook.language, *changes[1:])
+            _append_calls(connection, hook, {f"{PREFIX}{message.number}": body}, now)
 
 
 def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: str) -> None:

@@ -14,8 +14,9 @@ from sqlalchemy import Connection, func, select
 
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import NotificationState
+from garant.client.support.staff_alerts import SETTLED_MINUTES
 from garant.time import MINUTE, Instant, parse_instant
-from services.support.email.sending.outbox import queue_email
+from services.support.email.sending.outbox import cancel_waiting, queue_email
 from services.support.email.writing.compose_email import Email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.translations import email_locale, format_instant
@@ -75,6 +76,9 @@ def _queue(
     bounced = select(func.count()).where(c.contact == notification.contact, c.state == "bounced")
     if connection.execute(bounced).scalar_one() >= MOST_BOUNCES:
         return "bouncing"
+    if notification.replaces:
+        outdated = c.id.in_(notification.replaces), c.contact == notification.contact
+        cancel_waiting(connection, *outdated, reason="outdated by a later email")
     email = write_status_email(settings, notification, now)
     purpose = f"status-{notification.about.kind}"
     queue_email(connection, notification.id, purpose, email, contact=notification.contact)
@@ -119,9 +123,12 @@ def _values(about: About, language: Language, zone: str) -> dict[str, Any]:
                 "components": _names_for_subject(about.components, language),
             }
         case ComponentsChanged():
+            names = [one.name for one in about.components] + [""] * about.unlisted
             return {
                 "down": about.condition == "down",
-                "names": _names_for_subject([one.name for one in about.components], language),
+                "names": _names_for_subject(names, language),
+                "unlisted": about.unlisted,
+                "minutes": SETTLED_MINUTES,
                 "several": len(about.components) > 1,
                 "changes": [_change(one, moment(one.at)) for one in about.components],
             }

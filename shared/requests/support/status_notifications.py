@@ -33,6 +33,7 @@ def _link(text: str) -> str:
     return text
 
 
+_Id = Annotated[str, Field(pattern=r"^[a-z0-9/_-]{1,200}$")]
 Moment = Annotated[str, AfterValidator(_instant)]
 Name = Annotated[str, Field(max_length=MAX_NAME_LENGTH)]
 Link = Annotated[str, Field(max_length=800, pattern=r"^[!-~]+$"), AfterValidator(_link)]
@@ -63,11 +64,12 @@ class ComponentChange(_Part):
 
 
 class ComponentsChanged(_Part):
-    """Components that went down, or up again, together."""
+    """Components that went down, or up again, together. `unlisted` counts those beyond `components`."""
 
     kind: Literal["change"] = "change"
     condition: Literal["up", "down"]
     components: tuple[ComponentChange, ...] = Field(min_length=1, max_length=1_000)
+    unlisted: int = Field(default=0, ge=0, le=100_000)
 
 
 class IncidentUpdate(_Part):
@@ -116,7 +118,7 @@ class StatusNotification(_Part):
     """One email to one subscriber. The same message to the same subscriber has the same `id`: it is sent
     once. `unsubscribe_url` (one click, RFC 8058) is empty only before the subscription is confirmed."""
 
-    id: str = Field(pattern=r"^[a-z0-9/_-]{1,200}$")
+    id: _Id
     contact: str = Field(pattern=r"^status-[0-9a-z]{1,100}$")
     to: Annotated[str, AfterValidator(normalize_address)]
     language: Language
@@ -126,6 +128,8 @@ class StatusNotification(_Part):
     page_url: Link
     unsubscribe_url: Link | Literal[""] = ""
     about: About
+    replaces: tuple[_Id, ...] = ()
+    """The ids of emails to the same contact that are outdated now, and dropped if they still wait."""
 
 
 class StatusNotifications(BaseModel):

@@ -104,6 +104,7 @@ def test_subscribers_of_a_component_that_goes_down_are_notified_once(engine: Eng
         "kind": "change",
         "condition": "down",
         "components": [{"name": "API", "at": "2026-11-24T12:00:00.000Z", "lasted_ms": None}],
+        "unlisted": 0,
     }
     assert dispatcher.dispatch(page) == 0
     assert dispatcher.dispatch(site(API, WEB, changes=[change(DOWN)])) == 0
@@ -333,18 +334,17 @@ def test_restarts_and_repeated_pages_change_nothing_of_what_is_sent(
 
 
 def expected(moves: list[tuple[str, Condition]]) -> list[tuple[str, str]]:
-    """The same, computed in another way: an email to each subscriber whenever what was last known turns."""
-    known: dict[str, Condition] = {}
+    """The same, computed in another way: of each component the last turn waits, up to its third outage."""
     emails = []
-    for number, (of, condition) in enumerate(moves):
-        if condition is UNMEASURED:
-            continue
-        if known.get(of, UP) is not condition:
-            at = f"2026-11-24T12:00:00.{number:03d}Z"
-            components = [{"name": of.upper(), "at": at, "lasted_ms": None}]
-            about = {"kind": "change", "condition": condition.value, "components": components}
-            emails += [(who, str(about)) for who in ((ANNA, BEAT) if of == "web" else (ANNA,))]
-        known[of] = condition
+    for id, recipients in (("api", [ANNA]), ("web", [ANNA, BEAT])):
+        turns: list[tuple[int, Condition]] = []
+        for number, move in enumerate(moves):
+            if move == (id, UP if len(turns) % 2 else DOWN):
+                turns.append((number, move[1]))
+        for number, condition in turns[:5][-1:]:
+            components = [{"name": id.upper(), "at": f"2026-11-24T12:00:00.{number:03d}Z", "lasted_ms": None}]
+            about = {"kind": "change", "condition": condition.value, "components": components, "unlisted": 0}
+            emails += [(who, str(about)) for who in recipients]
     return sorted(emails)
 
 

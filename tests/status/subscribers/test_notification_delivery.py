@@ -24,7 +24,8 @@ from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from shared.web.support_client import SupportClient
 from tests.databases import SetClock
-from tests.status.helper import ANNA, BEAT, NOW, change, clock, component, rows, site, subscribe
+from tests.status.helper import ANNA, BEAT, NOW, change, clock, component, incident, rows, site, subscribe
+from tests.status.helper import update as incident_update
 from tests.support.helper import TOKEN, serve_api, support_database
 from tests.waiting import until
 
@@ -131,3 +132,25 @@ async def test_an_unconfirmed_address_is_erased_here_and_in_support(engine: Engi
             await until(lambda: not rows(engine, notifications))
     (email,) = rows(support, outgoing_emails)
     assert (email.recipient, email.data) == (None, None)
+
+
+async def test_outdated_news_is_dropped_in_both_queues_and_an_incident_goes_first(
+    engine: Engine, support: Engine
+) -> None:
+    notify_two(engine)
+    history = [change(Condition.DOWN), change(Condition.UP, NOW + 1), change(Condition.DOWN, NOW + 2)]
+    with serve_api(support, clock()) as url:
+        async with delivering(engine, url, clock()):
+            await until(lambda: not rows(engine, notifications))
+        for length in (2, 3):
+            Dispatcher(engine, clock()).dispatch(site(changes=history[:length]))
+        page = site(changes=history, incidents=(incident(incident_update()),))
+        Dispatcher(engine, clock(NOW + 5)).dispatch(page)
+        async with delivering(engine, url, clock(NOW + 5)):
+            await until(lambda: not rows(engine, notifications))
+    emails = sorted(rows(support, outgoing_emails), key=lambda row: (row.state, row.created_at))
+    assert [(row.purpose, row.state) for row in emails if row.recipient == ANNA] == [
+        ("status-change", "cancelled"),
+        ("status-incident", "waiting"),
+        ("status-change", "waiting"),
+    ]

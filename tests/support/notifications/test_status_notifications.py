@@ -179,3 +179,18 @@ def test_a_wrong_notification_is_refused_with_all_others_and_no_address_is_repea
     assert answer.status_code == 422
     assert "eve@" not in answer.text
     assert http.get("/outbox").json() == []
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_an_email_about_a_mass_outage_counts_the_components_that_it_does_not_list(language: Language) -> None:
+    listed = [{"name": name, "at": AT} for name in "ABCD"]
+    email = read(
+        language=language, about={"kind": "change", "condition": "down", "components": listed, "unlisted": 96}
+    )
+    assert "(A, B, C, +97)" in email["Subject"]
+    assert {"+96", "30"} <= set(email.get_body(("plain",)).get_content().split())
+
+
+def test_an_email_replaces_nothing_of_another_subscriber(http: httpx.Client) -> None:
+    queue(http, notification(), notification(id="news/2/s2", contact="status-s2", replaces=["news/1/s1"]))
+    assert http.get("/outbox/news/1/s1").json()["state"] == "waiting"
