@@ -87,12 +87,14 @@ class _Day:
         self.server, self.kafka, self.size, self.slots = server, kafka, size, slots
         self.readers = [f"reader{number}@r{number}.example" for number in range(subscribers)]
         self.start = (int(time.time()) // _INTERVAL_S + _WARM_UP_SLOTS) * _INTERVAL_S
-        self.client = httpx.AsyncClient(trust_env=False, timeout=_PATIENCE_S)
+        limits = httpx.Limits(keepalive_expiry=2)  # sooner than the servers close an idle connection
+        self.client = httpx.AsyncClient(trust_env=False, limits=limits, timeout=_PATIENCE_S)
         self.all_failed = asyncio.Event()
         self.unseen: dict[int, list[tuple[str, float]]] = defaultdict(list)
         """For each watched target, the changes that the front page has not shown yet, with their times."""
         self.behind: list[float] = []
         self.slowest_live = dict.fromkeys(_LIVE_PORTS, 0.0)
+        self.not_live = Counter[str]()
 
     async def run(self) -> Line:
         async with self.client, asyncio.TaskGroup() as group:
@@ -120,6 +122,7 @@ class _Day:
             "incident_emails": len(arrivals),
             "incident_s": arrivals[:1] + arrivals[-1:],
             "slowest_live_s": self.slowest_live,
+            "not_live": dict(self.not_live),
             "emails_per_subscriber": max((emails[one] for one in self.readers), default=0),
             "emails_for_staff": emails[self.server.env["GARANT_SUPPORT_STAFF"]],
         }
@@ -181,7 +184,8 @@ class _Day:
         while True:
             began = time.monotonic()
             try:
-                (await self.client.get(f"{address(self.server.env, port)}/live")).raise_for_status()
+                if (answer := await self.client.get(f"{address(self.server.env, port)}/live")).is_error:
+                    self.not_live[f"{port} {answer.text}"] += 1
             finally:  # a request that still hangs at the end counts, too
                 self.slowest_live[port] = max(self.slowest_live[port], round(time.monotonic() - began, 2))
             await asyncio.sleep(1)
@@ -245,6 +249,7 @@ def rows(line: Line) -> list[Row]:
     incident = f"{line['incident_emails']} of {line['subscribers']} arrived"
     if line["incident_s"]:
         incident += ", the first after {:.1f} s and the last after {:.1f} s".format(*line["incident_s"])
+    live = f"{max(line['slowest_live_s'].values()):.2f} s; {sum(line['not_live'].values())} were errors"
     emails = f"at most {line['emails_per_subscriber']} for a subscriber, {line['emails_for_staff']} for staff"
     return [
         Row(f"Confirmed changes of {line['size']:,} public targets with as many customers", changes),
@@ -252,6 +257,6 @@ def rows(line: Line) -> list[Row]:
         Row(f"Cores used in the {_AFTERMATH_S} s after all targets have failed", cores(line["cores_after"])),
         Row("How far the front page is behind", behind),
         Row("The incident's emails to subscribers", incident),
-        Row("The slowest answer to `/live`", f"{max(line['slowest_live_s'].values()):.2f} s"),
+        Row("The slowest answer to `/live`", live),
         Row("Emails in the whole run", emails),
     ]
