@@ -112,5 +112,10 @@ async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) 
             log.error("status.budgets.failed", error=str(error), exc_info=error)
             await asyncio.sleep(_AFTER_FAILURE_S)
             continue
-        # With thousands of servers down at once, half of the time is left to the public page.
-        await asyncio.sleep(max(_UPDATE_EVERY_S, time.monotonic() - began))
+        await asyncio.sleep(_rest_s(time.monotonic() - began))
+
+
+def _rest_s(took_s: float) -> float:
+    """Every update computes the budgets of all targets that are down. So it gets a tenth of the time, and
+    up to a half only where budgets would otherwise be more than 15 s old."""
+    return max(_UPDATE_EVERY_S, took_s, min(9 * took_s, 15 - took_s))
