@@ -3,17 +3,32 @@
 from __future__ import annotations
 
 from decimal import Decimal
+from unittest.mock import patch
 
 import pytest
 
 from garant import events
 from garant.errors import Unavailable
-from garant.terms import Blocks, Maintenance, PerDay, Tiers
+from garant.events.subscriptions import MAX_PRICE
+from garant.money import format_amount
+from garant.terms import Blocks, Cap, CreditTerms, Maintenance, PerDay, Tiers
 from garant.time import HOUR, MINUTE
+from services.sla.figures import budget_scenarios
 from services.sla.figures.budget_causes import group_by_cause, sum_stakes
+from services.sla.projections.promises import caps
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
-from tests.sla.story import announced, cancelled, corrected, in_batch, instant, observed, started, state
+from tests.sla.story import (
+    announced,
+    cancelled,
+    changed,
+    corrected,
+    in_batch,
+    instant,
+    observed,
+    started,
+    state,
+)
 
 
 def budgets(served):
@@ -63,6 +78,34 @@ def test_subscriptions_that_differ_in_price_and_anniversary_are_computed_togethe
     for day in range(1, 29):
         story.record(started(f"T-{day}", price=f"{day}.00", starts_on=f"2025-02-{day:02}"))
     assert [len(group.payers) for group in ServedBudgets(story).book.groups()] == [31, 1, 1]
+
+
+def test_a_change_of_a_shared_target_prices_capped_credits_once_and_computes_no_cap_again():
+    rules = CreditTerms(caps=(Cap("period", Decimal(4)),), minimum=Decimal(10))
+    story = subscribed(promise(uptime(credit=tiers(("99.9", 10))), credits=rules))
+    story.record(*(started(f"T-{n}", price=f"{n}00.00", term="month") for n in (1, 2, 3)))
+    story.observe("2026-11-01 00:00", "2026-11-10 08:00", ("2026-11-03 10:00", "2026-11-03 12:00"))
+    served = ServedBudgets(story)
+    story.at("2026-11-10 08:02").record(state("2026-11-10 08:01", "down"))
+    with (
+        patch.object(budget_scenarios, "shortfall_credit", wraps=budget_scenarios.shortfall_credit) as priced,
+        patch.object(caps, "cap_on", wraps=caps.cap_on) as capped,
+    ):
+        served.catch_up()
+    assert (priced.call_count, capped.call_count) == (1, 0)
+    assert [one.expected_credit for one in budgets(served).values()] == [12_000, 0, 800, 1_200]
+    story.record(changed("2026-11-16", "T-3", price="600.00"))
+    served.catch_up()
+    assert budgets(served)["T-3"].expected_credit == 1_800
+
+
+def test_a_limited_credit_for_blocks_stops_at_the_largest_amount():
+    terms = promise(
+        uptime(credit=Blocks(1, percent_of_fee=Decimal(100))), credits=CreditTerms(minimum=Decimal(1))
+    )
+    story = subscribed(terms, price=format_amount(MAX_PRICE // 2))
+    story.observe("2026-11-01 00:00", "2026-11-10 08:00", ("2026-11-03 10:00", "2026-11-03 12:00"))
+    assert budgets(ServedBudgets(story))["S-1"].expected_credit == MAX_PRICE
 
 
 def test_a_replica_that_begins_anew_voids_the_budgets():

@@ -1,6 +1,6 @@
 """The money in a budget. A credit is proportional to the price until it is rounded, so the projection's
-functions compute it once for all subscriptions whose daily rates differ by a factor. Under a cap or a
-minimum it is not, and each subscription is computed by itself."""
+functions compute it once for all subscriptions whose daily rates differ by a factor. Only caps and a minimum
+are applied to each subscription by itself."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import CreditKey
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
-from services.sla.projections.promises.caps import apply_caps
+from services.sla.projections.promises.caps import CapCache, apply_caps
 from services.sla.projections.promises.late_credits import growing_since, late_credits
 from shared import calendar
 from shared.terms.plans import ByDate
@@ -40,6 +40,10 @@ class Payer(Struct, frozen=True, gc=False):
     source: SubscriptionHistory
     is_limited: bool = False
     """Whether a cap or a minimum can lower its credits. It then shares its `rates` with nobody."""
+    unlimited: Payer | None = None
+    """A limited payer without its limits, which shares its `rates`."""
+    caps: CapCache = {}
+    """The cache stays valid, because a payer is replaced when its subscription or the terms change."""
 
     @property
     def unit(self) -> SubscriptionHistory:
@@ -48,15 +52,15 @@ class Payer(Struct, frozen=True, gc=False):
 
     def total(self, credits: UnitCredits) -> int:
         """What these credits are at its own price (hundredths). Each is rounded by itself."""
-        return sum(round_half_up(each * self.factor) for each in credits)
+        return sum(round_half_up(each if self.factor == 1 else each * self.factor) for each in credits)
 
 
 def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: date, end: date) -> Payer:
     """The subscription as a payer of the dates in [first, end), under these terms."""
+    payer = payer_between(subscription, first, end)
     if not has_credit_limits(terms, subscription):
-        return payer_between(subscription, first, end)
-    ids = subscription.account, subscription.subscription, subscription.currency
-    return Payer(*ids, 1, (object(),), subscription, is_limited=True)
+        return payer
+    return replace(payer, factor=1, rates=(object(),), is_limited=True, unlimited=payer)
 
 
 def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> Payer:
@@ -81,10 +85,14 @@ def before_rounding(credits: Iterable[CreditAmount]) -> UnitCredits:
 
 
 def within_caps(
-    view: SubscriptionView, earned: dict[CreditKey, CreditAmount], pending: dict[CreditKey, CreditAmount]
+    view: SubscriptionView,
+    earned: dict[CreditKey, CreditAmount],
+    pending: dict[CreditKey, CreditAmount],
+    granted: dict[CreditKey, Amount] | None = None,
+    cache: CapCache | None = None,
 ) -> UnitCredits:
     """What the caps leave of the `earned` credits, beside those that are granted or `pending`."""
-    capped = apply_caps(view, pending | earned) if earned else {}
+    capped = apply_caps(view, pending | earned, granted, cache) if earned else {}
     return tuple(Fraction(capped[key].total) for key in earned)
 
 

@@ -16,6 +16,7 @@ from garant.client.answer import pydantic_model
 from garant.client.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
 from garant.errors import NotFound
 from garant.events import DowntimeCorrected
+from garant.events.subscriptions import MAX_PRICE
 from garant.time import Instant
 from services.sla.figures.budget_prices import (
     Payer,
@@ -36,8 +37,14 @@ from services.sla.projections.measures.availability import (
     availability_between,
     target_periods,
 )
-from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
-from services.sla.projections.measures.credit_keys import outage_key
+from services.sla.projections.measures.credit_amounts import (
+    CreditAmount,
+    DownSpan,
+    clip,
+    credit_amount,
+    total_ms,
+)
+from services.sla.projections.measures.credit_keys import CreditKey, outage_key
 from services.sla.projections.measures.failed_requests import counts_between
 from services.sla.projections.measures.periods import (
     has_window,
@@ -53,6 +60,7 @@ from services.sla.projections.measures.timeline import (
     add_correction,
     spans_between,
 )
+from services.sla.projections.promises.caps import granted_totals
 from services.sla.projections.promises.outages import counted_downtime, outage_credit, terms_of_outage
 from services.sla.projections.promises.uptime import figures_between
 from shared import calendar
@@ -121,6 +129,7 @@ class TimeBudget:
                 )
         self.credits: dict[Hashable, Credits] = {}
         """By `Payer.rates`."""
+        self._earned: dict[Hashable, list[list[tuple[CreditKey, CreditAmount, Fraction]]]] = {}
 
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
         """The period's uptime until `now` (ms); None while nothing is measured."""
@@ -144,16 +153,35 @@ class TimeBudget:
         if payer.rates in self.credits:
             return
         view = SubscriptionView(payer.unit, history.targets, history.terms, {} if cache is None else cache)
+        if not payer.is_limited:
+            self.credits[payer.rates] = Credits(*(before_rounding(one.values()) for one in self._earn(view)))
+            return
+        if len(payer.caps) > 8:  # each day with an outage can add some
+            payer.caps.clear()
+        earned = self._earn_at_price(view, payer.unlimited or payer)
+        rest = pending_credits(view, self.as_of), granted_totals(view), payer.caps
+        self.credits[payer.rates] = Credits(*(within_caps(view, each, *rest) for each in earned))
+
+    def _earn(self, view: SubscriptionView) -> list[dict[CreditKey, CreditAmount]]:
+        """The credits before caps, for each field of `Credits`."""
+        closings, own = (self.present, self.breach, self.next_step), self._credited
+        earned = [each.credits_by_key(view) if each else {} for each in closings]
+        return [*earned, {outage_key(own[0][0]): outage_credit(view, own)} if own else {}]
+
+    def _earn_at_price(self, view: SubscriptionView, payer: Payer) -> list[dict[CreditKey, CreditAmount]]:
+        """The totals of `_earn`, from one computation for all payers with the same rates."""
+        if (units := self._earned.get(payer.rates)) is None:
+            units = self._earned[payer.rates] = [
+                [*zip(each, each.values(), before_rounding(each.values()), strict=True)]
+                for each in self._earn(replace(view, subscription=payer.unit))
+            ]
         earned = [
-            each.credits_by_key(view) if each else {} for each in (self.present, self.breach, self.next_step)
+            {key: credit_amount(exact * payer.factor, one.terms, {}, one.rules) for key, one, exact in each}
+            for each in units
         ]
-        own = self._credited
-        earned.append({outage_key(own[0][0]): outage_credit(view, own)} if own else {})
-        if payer.is_limited:
-            pending = pending_credits(view, self.as_of)
-            self.credits[payer.rates] = Credits(*(within_caps(view, each, pending) for each in earned))
-        else:
-            self.credits[payer.rates] = Credits(*(before_rounding(each.values()) for each in earned))
+        # A credit for blocks stops growing with the price at `MAX_PRICE`.
+        is_huge = any(one.total >= MAX_PRICE for each in earned for one in each.values())
+        return self._earn(view) if is_huge else earned
 
 
 class BudgetGroup:

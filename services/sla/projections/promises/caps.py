@@ -26,46 +26,58 @@ from shared.terms.credit_periods import is_credit_promised
 
 _DAY = timedelta(days=1)
 _OUTAGE_DAYS = 30
+CapCache = dict[tuple[Cap, FeeBasis, date], tuple[date, Amount, dict[str, Any]]]
+
+
+def granted_totals(view: SubscriptionView) -> dict[CreditKey, Amount]:
+    """Returns the totals of the granted credits that use up the caps."""
+    return {key: granted.total for key, granted in granted_credits(view) if _uses_caps(view, key)}
+
+
+def _uses_caps(view: SubscriptionView, key: CreditKey) -> bool:
+    # Nobody gets a credit under built-in terms that the vendor never promised.
+    return is_credit_promised(view.terms, key.period, view.subscription.starts_on)
 
 
 def apply_caps(
-    view: SubscriptionView, earned: dict[CreditKey, CreditAmount]
+    view: SubscriptionView,
+    earned: dict[CreditKey, CreditAmount],
+    granted: dict[CreditKey, Amount] | None = None,
+    cache: CapCache | None = None,
 ) -> dict[CreditKey, CreditAmount]:
     """Returns the `earned` credits in order of time, each reduced to fit its caps.
 
-    Granted credits that are not in `earned` also use up the caps, with their current totals.
+    Granted credits that are not in `earned` also use up the caps, with their current totals. A caller that
+    tries several forecasts can pass the `granted_totals`, and a `cache` of this subscription's `cap_on`.
+    Events need the exact spelling of a cap, and so no cache: 30 and 30.0 percent are the same key.
     """
-    totals = {key: granted.total for key, granted in granted_credits(view)}
-    capped: dict[CreditKey, CreditAmount] = {}
-    instants, sums = list[int](), [0]
-    for key in sorted({*totals, *earned}):
+    granted = granted_totals(view) if granted is None else granted
+    capped, sums = dict[CreditKey, CreditAmount](), [(0, 0)]
+    for key in sorted({**granted, **earned}):
         if (amount := earned.get(key)) is not None:
-            capped[key] = _within_caps(view, key, amount, instants, sums)
-            totals[key] = capped[key].total
-        # Nobody gets a credit under built-in terms that the vendor never promised.
-        if is_credit_promised(view.terms, key.period, view.subscription.starts_on):
-            instants.append(key.at)
-            sums.append(sums[-1] + totals[key])
+            capped[key] = amount = _within_caps(view, key, amount, sums, {} if cache is None else cache)
+        if amount is None or _uses_caps(view, key):
+            sums.append((key.at, sums[-1][1] + (granted[key] if amount is None else amount.total)))
     return capped
 
 
 def _within_caps(
-    view: SubscriptionView, key: CreditKey, amount: CreditAmount, instants: list[int], sums: list[int]
+    view: SubscriptionView, key: CreditKey, amount: CreditAmount, sums: list[tuple[int, int]], cache: CapCache
 ) -> CreditAmount:
     """Returns `amount`, reduced to what the earlier credits have left under each of its caps.
 
-    `instants` has the `at` of each earlier credit, and `sums[n]` is the total of the first n of these
-    credits.
+    `sums` begins with (0, 0), and then has each earlier credit's `at` with the total up to that credit.
     """
     capped = amount
     for cap in amount.rules.caps:
         if cap.per == "outage" and key.cause != "outage":
             continue
-        first, limit, fields = cap_on(view, cap, amount.rules.fee, calendar.local_date(key.at, view.zone))
-        earlier = sums[bisect_left(instants, calendar.day_start(first, view.zone))]
-        used = 0 if cap.per == "outage" else sums[-1] - earlier
+        dated = cap, amount.rules.fee, calendar.local_date(key.at, view.zone)
+        first, limit, fields = cache.get(dated) or cache.setdefault(dated, cap_on(view, *dated))
+        _, earlier = sums[bisect_left(sums, (calendar.day_start(first, view.zone),), lo=1) - 1]
+        used = 0 if cap.per == "outage" else sums[-1][1] - earlier
         if (left := max(limit - used, 0)) < capped.total:
-            fields |= {"limit": format_amount(limit), "used": format_amount(used)}
+            fields = fields | {"limit": format_amount(limit), "used": format_amount(used)}
             calculation = {**amount.calculation, "uncapped": format_amount(amount.total), "cap": fields}
             capped = replace(amount, total=Amount(left), calculation=calculation)
     return capped
