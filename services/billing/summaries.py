@@ -27,6 +27,7 @@ from services.billing.invoices.schedule import HELD, PendingInvoice, scan_pendin
 from services.billing.invoices.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.describe import summarize_subscription
 from services.billing.subscriptions.plans import needs_monitoring
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from services.billing.subscriptions.target_dependents import list_targets
@@ -63,6 +64,8 @@ class Summary(Struct, frozen=True, gc=False):
     waiting: tuple[str, int, Amount] | None
     """The currency, number and sum of the invoices that wait after an import."""
     starts_on: date = date.max
+    listed: str = ""
+    """Its `SubscriptionSummary` as JSON."""
 
 
 @lru_cache(maxsize=20_000)  # after a change nearly all are as before, and building them takes longest
@@ -178,8 +181,9 @@ def _summarize(
                 promised = targets or ((None,) if one.deployment_on(today) == "cloud" else ())
             or_later = list_targets(one, today, or_later=True)
             account, starts_on = one.started.account, one.started.starts_on
+            listed = summarize_subscription(one, today).model_dump_json()
             summaries[id] = Summary(
-                account, targets, or_later, promised, invoices.get(id), waiting.get(id), starts_on
+                account, targets, or_later, promised, invoices.get(id), waiting.get(id), starts_on, listed
             )
     return summaries
 

@@ -1,11 +1,11 @@
-"""Statements about more values than the database takes as parameters of one."""
+"""Statements about long lists: more values than one statement takes, or thousands of rows in one answer."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, Row, Select
+from sqlalchemy import ColumnElement, Connection, Row, Select, Text, func, select
 
 MAX_IN_QUERY = 500
 """How many values one statement may name."""
@@ -22,3 +22,11 @@ def select_in(
 ) -> list[Row[*tuple[Any, ...]]]:
     """The rows of `query` in which `column` has one of the values."""
     return [row for part in in_parts(values) for row in connection.execute(query.where(column.in_(part)))]
+
+
+def select_json(connection: Connection, query: Select[*tuple[Any, ...]]) -> str:
+    """Has the database write the rows of `query` as JSON: an array for one column, an object for two."""
+    columns, is_sqlite = query.subquery().c, connection.dialect.name == "sqlite"
+    names = ("json_group_array", "json_group_object") if is_sqlite else ("json_agg", "json_object_agg")
+    aggregate, empty = (names[0], "[]") if len(columns) == 1 else (names[1], "{}")
+    return connection.scalar(select(getattr(func, aggregate)(*columns).cast(Text))) or empty

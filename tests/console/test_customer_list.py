@@ -2,15 +2,17 @@
 
 from datetime import date
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from fastapi import FastAPI, Response
 from playwright.sync_api import expect
 
-from garant.client import BILLING, RequestRefused
+from garant.client import BILLING, SUPPORT, RequestRefused
 from services.billing.api import build_api as build_billing
 from services.billing.subscriptions.store import record_event
 from services.console.lookups.customers import Customers
+from services.console.screens.customers import customer_rows
 from services.console.screens.customers.customer_rows import build_rows, sort_rows
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
@@ -18,7 +20,7 @@ from tests.billing.helper import RULES, billing_database, started
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
-from tests.databases import SetClock
+from tests.databases import KINDS, SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.support.helper import FRIDAY, add_customers, add_subscription, support_database
 
@@ -81,10 +83,10 @@ def test_rows_sort_both_ways_with_empty_ones_last(column, orders):
 
 
 @pytest.fixture
-def customers(tmp_path):
+def customers(tmp_path, request):
     """A-1 to A-52, which pay 300 times their number a quarter, and B-1, which billing does not know."""
-    clock = SetClock(FRIDAY)
-    with support_database("sqlite", tmp_path) as support, billing_database("sqlite", tmp_path) as billing:
+    clock, kind = SetClock(FRIDAY), getattr(request, "param", "sqlite")
+    with support_database(kind, tmp_path) as support, billing_database(kind, tmp_path) as billing:
         add_customers(support, clock)
         for n in range(1, 53):
             add_subscription(support, f"Q-{n}", f"A-{n}")
@@ -96,7 +98,7 @@ def customers(tmp_path):
             serve_api(build_billing(billing, RULES, TOKEN, clock, list, list), "billing"),
         ):
             BILLING.put("/customers/A-2", {"name": "Zürcher <b>Bäckerei</b>"})
-            yield
+            yield billing
 
 
 def test_all_customers_are_sorted_searched_and_paged_on_a_phone(browser, start_console, customers):
@@ -136,6 +138,30 @@ def test_the_list_shows_while_a_service_is_older_or_down(tmp_path, customers, se
     assert "Anna Rossi" in page
     assert '<p class="note' in page
     assert ("per quarter" in page, "99.277" in page) == (service == "status", service == "billing")
+
+
+@pytest.mark.slow
+def test_a_page_builds_only_its_own_rows_and_shows_a_new_subscription_at_once(tmp_path, customers):
+    visitor = new_console(tmp_path, SetClock(FRIDAY))
+    with serve_api(ServedBudgets(tight_november()).api, "status"):
+        sign_in(visitor)
+        assert 'id="account-A-1"' not in visitor.get("/customers?sort=-price").text
+        for sort in "name", "plan", "price":
+            with patch.object(customer_rows, "CustomerRow", wraps=customer_rows.CustomerRow) as built:
+                visitor.get(f"/customers?sort={sort}")
+            assert built.call_count == 50
+        record_event(customers, started("Q-53", account="A-1", price="99000"), SetClock(FRIDAY))
+        assert 'id="account-A-1"' in visitor.get("/customers?sort=-price").text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("customers", KINDS, indirect=True)
+def test_the_answers_about_all_customers_agree_with_those_about_some(customers):
+    accounts = [one["account"] for one in SUPPORT.get_all("/accounts")]
+    assert SUPPORT.get("/account-ids") == accounts
+    assert BILLING.get("/subscription-summaries") == BILLING.get("/subscription-summaries", account=accounts)
+    assert BILLING.get("/customer-names", search="zuercher") == {"A-2": "Zürcher <b>Bäckerei</b>"}
+    assert (SUPPORT.get("/account-ids", search="?"), BILLING.get("/customer-names", search="?")) == ([], {})
 
 
 def test_an_older_support_still_lists_its_customers():

@@ -9,7 +9,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, Body, Depends, Path, Query, Request, Response
 from pydantic import ValidationError
-from sqlalchemy import Connection, Engine, Row
+from sqlalchemy import Connection, Engine, Row, select
 
 from garant.client.billing.customers import (
     Customer,
@@ -27,9 +27,11 @@ from services.billing.customers.vat import rate_on
 from services.billing.invoices.api import document_routes
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
-from services.billing.tables import BRANDS
+from services.billing.tables import BRANDS, customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.long_lists import select_json
+from shared.database.text_search import contains_text
 from shared.requests.billing.customers import CustomerQuery, PutCustomer
 from shared.web.api import AnyId, Text
 from shared.web.paging import PAGED, CutPage
@@ -64,11 +66,13 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
             found = list_names(connection, page.account, page.search, page.after, page.limit + 1)
         return cut(found, page, lambda one: one.account)
 
-    @routes.get("/customer-names")
-    def all_names(search: Text = "") -> dict[str, str]:
+    @routes.get("/customer-names", response_model=dict[str, str])
+    def all_names(search: Text = "") -> Response:
         """Shows all names that /customers finds, by account, in one answer."""
+        query = select(customers.c.account, customers.c.name).order_by(customers.c.account)
+        query = query.where(contains_text(search, customers.c.name)) if search else query
         with read_transaction(engine) as connection:
-            return dict(list_names(connection, (), search, limit=None))
+            return Response(select_json(connection, query), media_type="application/json")
 
     def default_country(account: str) -> str:
         with read_transaction(engine) as connection:

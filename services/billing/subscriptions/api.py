@@ -192,18 +192,17 @@ def subscription_routes(
             subscriptions, versions = read_subscriptions(connection, ids), accepted_terms(connection)
         return [describe_subscription(subscriptions[id], day, versions) for id in ids]
 
-    @routes.get("/subscription-summaries")
+    @routes.get("/subscription-summaries", response_model=list[SubscriptionSummary])
     def summaries(
         account: Annotated[list[AnyId] | None, Query(max_length=1_000)] = None,
-    ) -> list[SubscriptionSummary]:
+    ) -> list[SubscriptionSummary] | Response:
         """Lists the plan and price of all subscriptions, or those of some accounts, in one answer."""
         day, c = today(), subscriptions.c
         with read_transaction(engine) as connection:
-            ids = (
-                connection.scalars(select(c.subscription).where(c.account.in_(account))).all()
-                if account
-                else None
-            )
+            if not account:
+                kept = read_summaries(connection, rules, clock()).by_id.values()
+                return Response(f"[{','.join(one.listed for one in kept)}]", media_type="application/json")
+            ids = connection.scalars(select(c.subscription).where(c.account.in_(account))).all()
             return [summarize_subscription(one, day) for one in read_subscriptions(connection, ids).values()]
 
     @routes.get("/plans")

@@ -27,24 +27,25 @@ def find_accounts(
     """The first `limit` accounts after `after`, by id, that have a subscription or a contact. With `search`
     only those in `also`, and where the text is a part of the account, of a subscription, or of a name or
     address. `only` restricts the result to those accounts."""
-    query = select_account_ids(search, also)
+    query = select_account_ids(search, also, only)
     account = query.selected_columns.account
-    if only:
-        query = query.where(account.in_(only))
     ids = connection.execute(query.where(account > after).limit(limit)).scalars()
     return _read_accounts(connection, list(ids), now)
 
 
-def select_account_ids(search: str, also: Sequence[str] = ()) -> Select[Any]:
+def select_account_ids(search: str, also: Sequence[str] = (), only: Sequence[str] = ()) -> Select[Any]:
     """The query for the ids of all accounts that `find_accounts` finds, in order."""
     of_subscriptions = select(subscriptions.c.account)
-    of_contacts = select(contacts.c.account).outerjoin(addresses).where(IS_CONTACT)
+    of_contacts = select(contacts.c.account).where(IS_CONTACT)
+    if only:  # SQLite would build the whole union before it applied a condition on its result
+        of_subscriptions = of_subscriptions.where(subscriptions.c.account.in_(only))
+        of_contacts = of_contacts.where(contacts.c.account.in_(only))
     if search:
         of_subscriptions = of_subscriptions.where(
             contains_text(search, subscriptions.c.account, subscriptions.c.subscription)
             | subscriptions.c.account.in_(also)
         )
-        of_contacts = of_contacts.where(
+        of_contacts = of_contacts.outerjoin(addresses).where(
             contains_text(search, contacts.c.account, contacts.c.name, addresses.c.address)
             | contacts.c.account.in_(also)
         )

@@ -16,6 +16,7 @@ from services.support.contacts.import_contacts import import_contacts
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tickets.people import erase_contact
 from shared.database import Clock, read_transaction, write_transaction
+from shared.database.long_lists import select_json
 from shared.requests.support.contacts import AccountQuery, ImportContacts, PutContact
 from shared.web.api import Text
 from shared.web.paging import PAGED, CutPage
@@ -74,11 +75,12 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
             )
         return list(cut(found, page, lambda one: one.account))
 
-    @routes.get("/account-ids")
-    def account_ids(search: Text = "") -> list[str]:
+    @routes.get("/account-ids", response_model=list[str])
+    def account_ids(search: Text = "") -> Response:
         """The ids of all customers that /accounts finds, in one answer."""
         with read_transaction(engine) as connection:
-            return list(connection.execute(select_account_ids(search)).scalars())
+            found = select_json(connection, select_account_ids(search))
+        return Response(found, media_type="application/json")
 
     @routes.get("/accounts/{account}/quotas")
     def quotas(account: Annotated[str, Path(pattern=ID)]) -> list[RemainingQuota]:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator
+from datetime import date
+from functools import lru_cache, partial
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client.billing.subscriptions import LIST_SUMMARIES, SubscriptionSummary
+from garant.client.billing.subscriptions import LIST_SUMMARIES
 from garant.client.status.budgets import LIST_UPTIMES, CurrentUptime
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
-from services.console.screens.customers.customer_rows import SORT_KEYS, build_rows, sort_rows
+from services.console.screens.customers.customer_rows import SORT_KEYS, CustomerRow, build_rows, sort_accounts
 from services.console.screens.customers.screen import SCREEN, address_of, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
@@ -25,14 +28,20 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     column, today = sort.removeprefix("-"), request.today
     names = request.customers.find_all(search)
     # Only the column that decides the order is read for all customers.
-    sold = _read_subscriptions(request)() if column in ("plan", "price") else None
     uptimes = _read_uptimes(request)() if column == "uptime" else None
-    ordered = sort_rows(build_rows(names, sold or [], uptimes or [], today), column, sort != column)
-    first = next((number for number, row in enumerate(ordered, 1) if row.account == after), 0)
-    shown = {row.account: row.name for row in ordered[first : first + _SHOWN_MOST]}
-    accounts = {}
+    rows = {row.account: row for row in build_rows(names, [], uptimes, today)} if uptimes else {}
+    if column in ("plan", "price"):
+        read_all = partial(request.billing.request, "GET", LIST_SUMMARIES.path)
+        answer = request.unless_away(lambda: unless_missing(read_all))
+        rows = _sum_up(answer.body, today) if answer else {}
+    ordered = sort_accounts(names, rows, column, sort != column)
+    first = ordered.index(after) + 1 if after in names else 0
+    shown = {account: names[account] for account in ordered[first : first + _SHOWN_MOST]}
+    accounts, sold = {}, None
     if shown:
-        wait_for_sold, wait_for_uptimes = _read_subscriptions(request, *shown), _read_uptimes(request, *shown)
+        read_sold = partial(request.billing.call, LIST_SUMMARIES, account=list(shown))
+        wait_for_sold = request.start(lambda: unless_missing(read_sold))
+        wait_for_uptimes = _read_uptimes(request, *shown)
         accounts = request.customers.read_accounts(list(shown))
         sold, uptimes = wait_for_sold(), uptimes or wait_for_uptimes()
     query, has_more = {"q": search, "sort": sort}, first + _SHOWN_MOST < len(ordered)
@@ -50,12 +59,10 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     )
 
 
-def _read_subscriptions(
-    request: RequestContext, *accounts: str
-) -> Callable[[], list[SubscriptionSummary] | None]:
-    return request.start(
-        lambda: unless_missing(lambda: request.billing.call(LIST_SUMMARIES, account=list(accounts)))
-    )
+@lru_cache(maxsize=1)  # billing's answer seldom changes between two pages, and summing it up takes longest
+def _sum_up(summaries: bytes, today: date) -> dict[str, CustomerRow]:
+    sold = LIST_SUMMARIES.read(json.loads(summaries))
+    return {row.account: row for row in build_rows({one.account: "" for one in sold}, sold, [], today)}
 
 
 def _read_uptimes(request: RequestContext, *accounts: str) -> Callable[[], list[CurrentUptime] | None]:

@@ -18,7 +18,7 @@ from garant.money import format_amount, parse_amount, round_half_up
 from shared.user_input.words import fold_text
 
 
-class Price(Struct, frozen=True):
+class Price(Struct, frozen=True, gc=False):
     """A customer's total in one currency. `annual` is in hundredths, and `term` is the longest billing period
     of its subscriptions, for which the total is exact."""
 
@@ -35,7 +35,7 @@ class Price(Struct, frozen=True):
         return format_amount(round_half_up(Fraction(self.annual, 12)))
 
 
-class CustomerRow(Struct):
+class CustomerRow(Struct, gc=False):
     """`starts_on` or `ended_on` is set only while no subscription runs. The plan "" is the base terms."""
 
     account: str
@@ -95,12 +95,22 @@ SORT_KEYS: dict[str, Callable[[CustomerRow], list[Any]]] = {
 }
 
 
-def sort_rows(rows: Iterable[CustomerRow], column: str, is_descending: bool) -> list[CustomerRow]:
-    """In both directions, ties go by name, rows without a value come last, and prices stay grouped by their
-    first currency."""
-    key = SORT_KEYS[column]
-    ordered = sorted(rows, key=lambda row: (fold_text(row.name), row.account))
-    ordered.sort(key=key, reverse=is_descending)
+def sort_accounts(
+    names: Mapping[str, str], rows: Mapping[str, CustomerRow], column: str, is_descending: bool
+) -> list[str]:
+    """Sorts the accounts in `names`, which needs no `rows` for the column `name`. In both directions, ties go
+    by name, accounts without a value come last, and prices stay grouped by their first currency."""
+    is_backwards = is_descending and column == "name"
+    by_name = sorted(sorted(names), key=lambda one: fold_text(names[one]), reverse=is_backwards)
+    keys = {one: key for one in by_name if one in rows and (key := SORT_KEYS[column](rows[one]))}
+    ordered = sorted(keys, key=keys.__getitem__, reverse=is_descending)
     if column == "price":
-        ordered.sort(key=lambda row: [one.currency for one in row.prices[:1]])
-    return sorted(ordered, key=lambda row: not key(row))
+        ordered.sort(key=lambda one: rows[one].prices[0].currency)
+    return ordered + [one for one in by_name if one not in keys]
+
+
+def sort_rows(rows: Iterable[CustomerRow], column: str, is_descending: bool) -> list[CustomerRow]:
+    """The rows in the order of `sort_accounts`."""
+    found = {row.account: row for row in rows}
+    names = {account: row.name for account, row in found.items()}
+    return [found[one] for one in sort_accounts(names, found, column, is_descending)]
