@@ -90,7 +90,9 @@ class Browser(httpx.Client):
         """Opens the page, and sends the form whose button has this text."""
         forms = self.open_page(path).xpath(".//form[.//button[contains(., $text)]]", text=button)
         assert len(forms) == 1, f"{path} has {len(forms)} buttons '{button}'"
-        self.submit(forms[0].action, **dict(forms[0].form_values()))
+        named = forms[0].xpath(".//button[@name][contains(., $text)]", text=button)
+        pressed = {one.get("name"): one.get("value") for one in named}
+        self.submit(forms[0].action, **dict(forms[0].form_values()), **pressed)
 
 
 class Installation:
