@@ -126,7 +126,7 @@ def sanitize_header(text: str, most: int = 300) -> str:
     when it is decoded."""
     text = text[: most * 4].encode("utf-8", "replace").decode()
     text = " ".join(CONTROL.sub(" ", text).split())[:most].strip()
-    if contains_control(text):
+    if "=?" in text and contains_control(text):
         text = text.replace("=?", "= ?")[:most].strip()
     return text
 

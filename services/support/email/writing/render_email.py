@@ -141,6 +141,8 @@ def _plain_row(label: str, value: str, width: int) -> str:
 
 
 def _wrap(text: str, indent: int = 0) -> str:
+    if len(text) <= _WIDTH and text.isprintable():  # most rows of a table; textwrap is slow
+        return text.rstrip(" ")
     return textwrap.fill(
         text, _WIDTH, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
     )
