@@ -140,7 +140,10 @@ async def _run(
     written = TextWatcher(home / "status.texts")
     results = LatestResults(kafka, clock, projection.note_declaration)
     monitors = MonitorWatch(engine, projection, results, clock)
-    writer = PageWriter(projection, consumer, written, folder, clock, monitors.mark_breaches)
+    feed: PageFeed = PageFeed(folder, lambda: writer.has_page)
+    writer = PageWriter(
+        projection, consumer, written, folder, clock, monitors.mark_breaches, feed.note_change
+    )
     ca_file = None if settings.webhook_ca_file is None else str(settings.webhook_ca_file)
     rules = AddressRules(
         settings.webhook_allow_http,
@@ -234,7 +237,6 @@ async def _run(
     )
     add_conditions(api, rounds.watch)
     forms = build_forms(engine, lambda: writer.site, clock)
-    feed = PageFeed(folder, lambda: writer.has_page)
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
         """Runs a part as soon as the database answers, and again whenever the database has failed it."""
@@ -280,7 +282,7 @@ async def _run(
         "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),
         "report": keep_report_ready(report, clock),
         "receiver": despite_faults("receiver", keep_receiver_marker, home, consumer, projection),
-        "writer": writer.run(partial(heartbeat.beat, "writer"), feed.note_change),
+        "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }
     until_ready = {"database": _prepare_database(engine, signer, database_ready)}

@@ -62,10 +62,16 @@ class PageFolder:
         """Whether so many components have changed lately that their own pages are no longer urgent."""
         return self._recent_changes > _BUSY_OVER
 
-    def write(self, site: Site, is_outdated: Callable[[], bool] = lambda: False) -> list[str]:
+    def write(
+        self,
+        site: Site,
+        is_outdated: Callable[[], bool] = lambda: False,
+        progress: Callable[[list[str]], None] = lambda _: None,
+    ) -> list[str]:
         """Brings the folder up to date with `site`: first the urgent files that show something new, then the
         others and the pages whose time is old, the longest waiting first. Once `is_outdated` says so, the
-        rest is left to the next call. Returns the paths that were written or removed. Raises OSError."""
+        rest is left to the next call. Returns the paths that were written or removed; `progress` gets those
+        so far after each file. Raises OSError."""
         turn_ends = time.monotonic() + _TURN_S
         changed = [one.id for one in site.components.values() if self._has_new_condition(one)]
         forgotten = _CALM_PER_S * abs(site.written_at - self._counted_at) / 1_000
@@ -89,6 +95,7 @@ class PageFolder:
                 break
             self._write_file(file, site)
             paths.append(file.path)
+            progress(paths)
         self._components = dict(site.components)
         return paths + self._remove_others({file.path for file in files})
 

@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
 from services.status.public.page_cache import SAFE_PATH, file_version
 
 
-def list_files(folder: Path) -> dict[str, tuple[int, int, int]]:
-    """The version of each file that visitors can get, by its path in a URL."""
+def list_files(folder: Path, among: Iterable[str] | None = None) -> dict[str, tuple[int, int, int]]:
+    """The version of each file that visitors can get, by its path in a URL: of all, or of those `among`."""
     root, found = str(folder), {}
-    for parent, _, names in os.walk(root):
-        for name in names:
-            path = f"{parent.removeprefix(root)}/{name}"
-            if SAFE_PATH.fullmatch(path):
-                with suppress(FileNotFoundError):  # removed meanwhile
-                    found[path] = file_version(os.stat(root + path))  # noqa: PTH116 - thousands at each change
+    every = (f"{parent.removeprefix(root)}/{name}" for parent, _, names in os.walk(root) for name in names)
+    for path in filter(SAFE_PATH.fullmatch, every if among is None else among):
+        with suppress(FileNotFoundError):  # removed meanwhile
+            found[path] = file_version(os.stat(root + path))  # noqa: PTH116 - there are thousands
     return found
 
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Collection, Iterator
 from contextlib import suppress
+from itertools import chain, islice
 from pathlib import Path
 
 import msgspec
@@ -31,9 +33,14 @@ class PageFeed:
     def __init__(self, folder: Path, has_page: Callable[[], bool]) -> None:
         self._folder, self._has_page = folder, has_page
         self._changed, self._is_closed = asyncio.Event(), False
+        self._recent: deque[Collection[str] | None] = deque(maxlen=20)
+        self._count = 0
 
-    def note_change(self) -> None:
-        """Wakes all streams."""
+    def note_change(self, paths: Collection[str] | None = None) -> None:
+        """Wakes all streams. Without the `paths` that were written or removed they search the whole folder,
+        which takes seconds in a busy process."""
+        self._recent.appendleft(paths)
+        self._count += 1
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -50,19 +57,22 @@ class PageFeed:
 
     async def _stream(self) -> AsyncIterator[bytes]:
         sent: dict[str, object] = {}
+        paths = None
         while self._has_page() and not self._is_closed:
-            changed = self._changed  # taken first, so that a change during this round starts the next
-            chunks = _changes(self._folder, sent)
+            changed, count = self._changed, self._count  # first: a change during this round starts the next
+            chunks = _changes(self._folder, sent, paths)
             while chunk := await asyncio.to_thread(next, chunks, b""):
                 yield chunk
             with suppress(TimeoutError):
                 async with asyncio.timeout(HEARTBEAT_S):
                     await changed.wait()
+            known = [one for one in islice(self._recent, self._count - count) if one is not None]
+            paths = {f"/{path}" for path in chain(*known)} if 0 < len(known) == self._count - count else None
 
 
-def _changes(folder: Path, sent: dict[str, object]) -> Iterator[bytes]:
-    """The lines for what differs from the versions in `sent`, which it updates."""
-    found, chunk = list_files(folder), bytearray()
+def _changes(folder: Path, sent: dict[str, object], among: set[str] | None) -> Iterator[bytes]:
+    """The lines for what differs from the versions in `sent`, which it updates. `among` None: all files."""
+    found, chunk = list_files(folder, among), bytearray()
     paths = [path for path, version in found.items() if sent.get(path) != version]
     # Stylesheets come before the pages that need them, and front pages before those below.
     for path in sorted(paths, key=lambda path: (path.endswith(".html"), path.count("/"))):
@@ -73,8 +83,9 @@ def _changes(folder: Path, sent: dict[str, object]) -> Iterator[bytes]:
         if len(chunk) >= _CHUNK_BYTES:
             yield bytes(chunk)
             chunk.clear()
-    removed = [File(path, None) for path in sent.keys() - found.keys()]
-    sent.clear()
+    removed = [File(path, None) for path in sent.keys() - found.keys() if among is None or path in among]
+    for file in removed:
+        del sent[file.path]
     sent.update(found)
     yield bytes(chunk) + _ENCODER.encode_lines([*removed, UpToDate()])
 

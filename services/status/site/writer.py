@@ -22,6 +22,7 @@ from services.status import metrics
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.pages.page_folder import PageFolder
+from services.status.runtime.pauses import with_pauses
 from services.status.site.config import public_id
 from services.status.site.model import Site
 from services.status.site.text_watcher import TextWatcher
@@ -49,7 +50,7 @@ _SOURCES_FILE = ".sources"
 class PageWriter:
     """`site` is the latest page, None before the first. `complete_site` is the latest that has all events and
     texts; subscribers are notified of that only. `failure`: why the pages could not be written the last
-    time."""
+    time. `send` gets the paths of the files that have changed, or None if they are unknown."""
 
     def __init__(
         self,
@@ -59,11 +60,12 @@ class PageWriter:
         folder: Path,
         clock: Clock,
         mark_breaches: Callable[[Site], Site] = lambda site: site,
+        send: Callable[[list[str] | None], None] = lambda _: None,
     ) -> None:
         self._projection, self._consumer, self._written = projection, consumer, written
         self._folder, self._clock, self._mark_breaches = folder, clock, mark_breaches
         self._pages = PageFolder(folder, projection.config.language)
-        self._wake = asyncio.Event()
+        self._wake, self._send = asyncio.Event(), send
         self._changed_at: float | None = None
         self._started_at = time.monotonic()
         self._sources = _read_sources(folder)
@@ -97,6 +99,7 @@ class PageWriter:
         stay. It calls `changed` after each change of the folder."""
         pause_s = 0.0
         await self._withdraw_sla()
+        self._send(None)
         changed()
         while True:
             await self._wait(pause_s)
@@ -108,7 +111,7 @@ class PageWriter:
             changed_at, self._changed_at = self._changed_at, None
             began, texts = time.monotonic(), self._written.texts
             try:
-                await self._write()
+                await self._write(beat)
             except OSError as error:
                 self._report_failure(f"the pages cannot be written: {error}")
                 pause_s = RETRY_S
@@ -158,10 +161,17 @@ class PageWriter:
         known = {"events": self._consumer.caught_up or has_snapshot, "texts": self._written.known}
         return frozenset(name for name, is_known in known.items() if is_known)
 
-    async def _write(self) -> None:
+    async def _write(self, beat: Callable[[], None]) -> None:
         """Writes the page as it is now, unless it changes meanwhile. Raises OSError."""
-        for _ in self._projection.refresh(self._clock()):
-            await asyncio.sleep(0)  # requests are answered in between
+        loop = asyncio.get_running_loop()
+
+        def note_progress(paths: list[str]) -> None:
+            beat()  # thousands of pages can take longer than /live waits for progress
+            if paths[-1] == "index.html":  # the front pages do not wait for the others
+                loop.call_soon_threadsafe(self._send, paths.copy())
+
+        async for _ in with_pauses(self._projection.refresh(self._clock())):
+            beat()
         has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
         language = texts.brand.default_language(self._projection.config.language)
@@ -175,8 +185,9 @@ class PageWriter:
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)
         paths = await asyncio.to_thread(
-            self._pages.write, self.site, lambda: self._wake.is_set() or self._pages.is_busy
+            self._pages.write, self.site, lambda: self._wake.is_set() or self._pages.is_busy, note_progress
         )
+        self._send(None if self.failure else paths)  # a write that failed has not named its files
         if sources != self._sources:
             self._note_sources(sources)
         metrics.FILES_WRITTEN.inc(len(paths))
