@@ -22,7 +22,8 @@ def is_third_outage(starts: Sequence[int]) -> bool:
 
 
 def down_sort(cause: str, told_until: Iterable[int], now: int) -> str:
-    """The sort of a message about failures. Repeats within an hour are paced apart, to delay no new one."""
+    """The `Finding.sort` of a message about failures. `told_until` has each subject's last told change (ms).
+    If all are within an hour, the message gets a sort of its own, so that flapping delays no new failure."""
     return f"{cause}.down" if min(told_until) < now - HOUR else f"{cause}.down again"
 
 

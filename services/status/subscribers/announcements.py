@@ -15,7 +15,7 @@ from services.status.site.model import DAYS, MONTHS, ConditionChange, Correction
 from shared.calendar import add_months, dates, local_date, month_of
 
 _KNOWN = (Condition.UP, Condition.DOWN)
-Turns = Mapping[str, Sequence[ConditionChange]]
+UpsAndDowns = Mapping[str, Sequence[ConditionChange]]
 
 
 class Announcement(Struct, frozen=True):
@@ -67,21 +67,21 @@ def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
                 yield Announcement(key, correction.at, (component.id,), correction)
 
 
-def find_turns(site: Site) -> Turns:
-    """Each component's changes from up to down and back, the oldest first. A component that is up both before
-    and after an unmeasured time has not turned."""
-    turns: dict[str, list[ConditionChange]] = {}
+def find_ups_and_downs(site: Site) -> UpsAndDowns:
+    """Each component's changes from up to down and back, the oldest first. Unmeasured time is ignored, so
+    "up, unmeasured, up" is no change."""
+    changes: dict[str, list[ConditionChange]] = {}
     for month in sorted(site.changes):
         for one in reversed(site.changes[month]):
-            own = turns.setdefault(one.component, [])
+            own = changes.setdefault(one.component, [])
             if one.condition in _KNOWN and one.condition is not (own[-1].condition if own else Condition.UP):
                 own.append(one)
-    return turns
+    return changes
 
 
-def differs_from_last_known(site: Site, change: ConditionChange, turns: Turns | None = None) -> bool:
-    """Whether the component's last known condition was another one. Pass `turns` to ask more than once."""
-    own = (turns or find_turns(site)).get(change.component, ())
+def differs_from_last_known(site: Site, change: ConditionChange, changes: UpsAndDowns | None = None) -> bool:
+    """Whether the component's last known condition was another one. Pass `changes` to ask more than once."""
+    own = (changes or find_ups_and_downs(site)).get(change.component, ())
     index = bisect_left(own, change.at, key=lambda one: one.at)
     return (own[index - 1].condition if index else Condition.UP) is not change.condition
 

@@ -21,10 +21,10 @@ from services.status.metrics import ANNOUNCEMENTS
 from services.status.site.model import ConditionChange, Site
 from services.status.subscribers.announcements import (
     Announcement,
-    Turns,
+    UpsAndDowns,
     differs_from_last_known,
     find_announcements,
-    find_turns,
+    find_ups_and_downs,
     group_for_email,
 )
 from services.status.subscribers.notifications import change_body
@@ -64,16 +64,16 @@ class Dispatcher:
         found = list(find_announcements(site, now - STALE_MS))
         keys = {*(one.key for one in found), *(f"component/{one}" for one in site.components)}
         fresh: list[Announcement] = []
-        turns = find_turns(site)
-        if keys - self._known or any(find_messages(site, turns, self._checkpoints, now)):
+        changes = find_ups_and_downs(site)
+        if keys - self._known or any(find_messages(site, changes, self._checkpoints, now)):
             with write_transaction(self._engine) as connection:
                 lock_name(connection, "announcements")
-                fresh = _note(connection, site, found, keys - self._known, turns, now)
+                fresh = _note(connection, site, found, keys - self._known, changes, now)
                 checkpoints = read_checkpoints(connection)
-                # People hear of a component from its first fresh change on.
+                # A component gets its checkpoint with its first fresh change, so its past is never told.
                 changed = {("component", one.components[0]) for one in fresh if one.kind == "change"}
                 reached: Checkpoints = dict.fromkeys(changed - checkpoints.keys(), TargetAlerted())
-                messages = list(find_messages(site, turns, {**checkpoints, **reached}, now))
+                messages = list(find_messages(site, changes, {**checkpoints, **reached}, now))
                 for message in messages:
                     reached = {**reached, **message.checkpoints}
                 write_checkpoints(connection, reached, now)
@@ -105,7 +105,7 @@ class Dispatcher:
 
 
 def _note(
-    connection: Connection, site: Site, found: list[Announcement], keys: set[str], turns: Turns, now: Instant
+    connection: Connection, site: Site, found: list[Announcement], keys: set[str], past: UpsAndDowns, now: int
 ) -> list[Announcement]:
     """Stores `keys`, and returns what subscribers are to be notified of."""
     rows = [{"key": key, "at": now} for key in sorted({_FIRST_START, *keys})]
@@ -120,9 +120,7 @@ def _note(
         for one in found
         if one.key in new
         and not (one.components and added.issuperset(f"component/{id}" for id in one.components))
-        and (
-            not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject, turns)
-        )
+        and (not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject, past))
     ]
 
 
@@ -160,7 +158,8 @@ def _queue(
 
 
 def _withdraw(connection: Connection, ids: list[str]) -> list[str]:
-    """Deletes notifications. Returns their ids and those that they replaced, for support may have any."""
+    """Deletes outdated notifications, and returns the ids of the emails that support has to drop: these
+    `ids`, and those that the deleted notifications would have replaced."""
     deleted = delete(notifications).where(notifications.c.id.in_(ids)).returning(notifications.c.body)
     return ids and ids + [id for body in connection.scalars(deleted) for id in body["replaces"]]
 

@@ -1,7 +1,9 @@
 """Paces what people are told about components that go down and up, by the rules of staff's alerts.
 
-Nothing is queued while it is held back. Each page is compared with two checkpoints of a component:
-"component" has the change that was told last, and "message" the number of the message that told it.
+A message that has to wait is not queued. It is found again later, by comparing the page with two checkpoints
+of each component. The checkpoint "component" says what people were told: `until` is the time of the latest
+change, and `down_at` is set while they believe that the component is down. The checkpoint "message" has the
+number of the last message about the component. Times are in ms.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from garant.time import DAY, MINUTE
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, TargetAlerted, checkpoint_of
 from services.status.alerts.pacing import SETTLED_MS, down_sort, is_held_back, is_third_outage, note_sent
 from services.status.site.model import ConditionChange, Site
-from services.status.subscribers.announcements import Announcement, Turns
+from services.status.subscribers.announcements import Announcement, UpsAndDowns
 
 STALE_MS = 3 * DAY
 """Nobody is notified of what is older: a page that was off for a week, or a component that now has other
@@ -25,65 +27,72 @@ PREFIX = "condition/"
 
 
 class PacedMessage(Struct, frozen=True):
-    """Components that went down, or up. `earlier` has the number of the last message about each component."""
+    """One message about components that all went down, or all came up. `number` is the time of the message,
+    made unique. `changes` are by component. `previous_numbers` has, for every component of the page, the
+    number of the previous message about it, or 0. `checkpoints` must be stored with the message."""
 
     number: int
     changes: Mapping[str, Announcement]
-    earlier: Mapping[str, int]
+    previous_numbers: Mapping[str, int]
     checkpoints: Checkpoints
 
     def select(self, chosen: Sequence[str] | None, since: int) -> tuple[tuple[Announcement, ...], set[int]]:
-        """The changes for a recipient who chose these components (None: all) at `since` (ms), and the
-        numbers of the earlier messages in which nothing is current for that recipient any more."""
-        ids = set(self.earlier if chosen is None else chosen)
+        """The changes for a recipient who chose these components (None: all) at `since`, and the numbers of
+        the messages that they outdate. "A and B are down" is outdated only once there is news of both."""
+        ids = set(self.previous_numbers if chosen is None else chosen)
         wanted = {id: one for id, one in self.changes.items() if id in ids and one.concerns(None, since)}
-        current = {self.earlier.get(id, 0) for id in ids - wanted.keys()}
-        return tuple(wanted.values()), {self.earlier[id] for id in wanted} - current - {0}
+        still_needed = {self.previous_numbers.get(id, 0) for id in ids - wanted.keys()}
+        return tuple(wanted.values()), {self.previous_numbers[id] for id in wanted} - still_needed - {0}
 
 
-def find_messages(site: Site, turns: Turns, checkpoints: Checkpoints, now: int) -> Iterator[PacedMessage]:
+def find_messages(
+    site: Site, ups_and_downs: UpsAndDowns, checkpoints: Checkpoints, now: int
+) -> Iterator[PacedMessage]:
     """The messages that are due: one for the components that are back up, one for those that are down."""
-    earlier = {id: checkpoint_of(checkpoints, "message", id, Reached(0)).at for id in site.components}
-    due: dict[Condition, list[tuple[ConditionChange, int, TargetAlerted]]] = {}
+    previous = {id: checkpoint_of(checkpoints, "message", id, Reached(0)).at for id in site.components}
+    announcements: dict[Condition, dict[str, Announcement]] = {}
+    told_until, told_next = dict[str, int](), dict[str, TargetAlerted]()
     for id, component in site.components.items():
         if not isinstance(told := checkpoints.get(("component", id)), TargetAlerted):
             continue
-        change = _change_to_tell(turns.get(id, ()), now)
+        change = _change_to_tell(ups_and_downs.get(id, ()), told.until, now)
         is_down, at = change is not None and change.condition is Condition.DOWN, change.at if change else 0
         is_new = change and at > told.until and _is_measured(change) and change.confirmed_at > now - STALE_MS
         # A correction or a late result can take back what was told. A page that merely lags must not.
-        is_wrong = is_down == (told.down_at is None) and site.as_of > earlier[id] + MINUTE
-        if not is_down and at <= told.until:
+        was_told_wrong = is_down != (told.down_at is not None) and site.as_of > previous[id] + MINUTE
+        if not is_down and at <= told.until:  # an outage that has left the page has no change that ends it
             back_up = ConditionChange(id, id, now, Condition.UP, Condition.DOWN, now)
             change = back_up if component.condition is Condition.UP else None
-        if change and (is_new or is_wrong):
-            state = TargetAlerted(max(at, told.until), at if is_down else None)
-            due.setdefault(change.condition, []).append((change, told.until, state))
-    for condition, found in due.items():
-        sort = down_sort("component", (until for _, until, _ in found), now)
-        finding, changes = Finding({}, "component.up" if condition is Condition.UP else sort), {}
-        if not is_held_back(finding, checkpoints, now):
-            number, reached = max(now, max(earlier.values()) + 1), dict(note_sent(finding, checkpoints, now))
-            for one, _, state in found:
-                id = one.component
-                reached |= {("component", id): state, ("message", id): Reached(number)}
-                changes[id] = Announcement(f"change/{one.id}", one.confirmed_at, (id,), one)
-            yield PacedMessage(number, changes, earlier, reached)
-            earlier = earlier | dict.fromkeys(changes, number)
+        if change and (is_new or was_told_wrong):
+            # The wrong message also went to people who had subscribed after this change.
+            news = Announcement(f"change/{change.id}", change.confirmed_at if is_new else None, (id,), change)
+            announcements.setdefault(change.condition, {})[id] = news
+            told_until[id] = told.until
+            told_next[id] = TargetAlerted(max(at, told.until), at if is_down else None)
+    for condition, changes in announcements.items():
+        sort = down_sort("component", (told_until[id] for id in changes), now)
+        pace = Finding({}, "component.up" if condition is Condition.UP else sort)
+        if not is_held_back(pace, checkpoints, now):
+            number, reached = max(now, max(previous.values()) + 1), dict(note_sent(pace, checkpoints, now))
+            for id in changes:
+                reached |= {("component", id): told_next[id], ("message", id): Reached(number)}
+            yield PacedMessage(number, changes, previous, reached)
+            previous = previous | dict.fromkeys(changes, number)
 
 
-def _change_to_tell(turns: Sequence[ConditionChange], now: int) -> ConditionChange | None:
-    """A component's latest turn or, until it has settled, the outage with which it began to flap."""
-    starts: list[int] = []
+def _change_to_tell(changes: Sequence[ConditionChange], told_until: int, now: int) -> ConditionChange | None:
+    """A component's latest change or, while it flaps, the outage with which the flapping began. Flapping ends
+    when the component has stayed up or down for `SETTLED_MS`, or when people were told that it is up."""
+    outage_starts: list[int] = []
     flapping = None
-    for index, turn in enumerate(turns, 1):
-        if turn.condition is Condition.UP:
-            if (turns[index].at if index < len(turns) else now) - turn.at >= SETTLED_MS:
-                flapping = None
-        elif _is_measured(turn):
-            starts.append(turn.at)
-            flapping = flapping or (turn if is_third_outage(starts) else None)
-    return flapping or (turns[-1] if turns else None)
+    for following, change in enumerate(changes, 1):
+        if change.condition is Condition.DOWN and _is_measured(change):
+            outage_starts.append(change.at)
+            flapping = flapping or (change if is_third_outage(outage_starts) else None)
+        lasted_ms = (changes[following].at if following < len(changes) else now) - change.at
+        if lasted_ms >= SETTLED_MS or (change.condition is Condition.UP and change.at <= told_until):
+            flapping = None
+    return flapping or (changes[-1] if changes else None)
 
 
 def _is_measured(change: ConditionChange) -> bool:

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from garant.client.status.targets import Condition
-from garant.time import HOUR, MINUTE, SECOND
+from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
 from services.status.subscribers import dispatch
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import add_webhook
-from services.status.tables import notifications, webhook_calls
+from services.status.tables import alert_checkpoints, notifications, webhook_calls
 from shared.database import write_transaction
 from tests.status.helper import (
     ANNA,
@@ -156,3 +156,49 @@ async def test_an_incident_does_not_wait_for_changes_to_gather(engine, monkeypat
     finally:
         task.cancel()
         await asyncio.wait({task})
+
+
+def test_an_outage_from_before_the_checkpoints_gets_its_end_however_long_it_lasts(engine):
+    page = Page(engine, "api")
+    page.turn(DOWN, "api")
+    with write_transaction(engine) as connection:
+        connection.execute(alert_checkpoints.delete())  # 0.4.0 kept none for components
+    page.restarts = True
+    page.wait(100 * DAY)
+    page.turn(UP, "api")
+    assert page.conditions() == ["down", "up"]
+
+
+def told_to_beat(page: Page) -> list[str]:
+    return [about["condition"] for who, about in queued_emails(page.engine) if who == BEAT]
+
+
+def test_a_false_recovery_is_also_taken_back_for_those_who_subscribed_during_the_outage(engine):
+    page = Page(engine, "api")
+    page.turn(DOWN, "api")
+    subscribe(engine, BEAT, None, page.clock.now)
+    page.turn(UP, "api")
+    page.changes.pop()
+    page.wait(2 * MINUTE, delivers=False)
+    assert told_to_beat(page) == ["down"]
+
+
+def test_those_who_subscribed_during_flapping_are_told_when_the_component_stays_down(engine):
+    page = Page(engine, "api")
+    page.flap("api", 3)
+    subscribe(engine, BEAT, None, page.clock.now)
+    page.turn(DOWN, "api")
+    page.wait(30 * MINUTE, delivers=False)
+    assert told_to_beat(page) == ["down"]
+    page.turn(UP, "api", delivers=False)
+    assert told_to_beat(page) == ["up"]
+
+
+def test_an_outage_that_began_just_before_a_component_seemed_settled_is_told_with_its_own_start(engine):
+    page = Page(engine, "api")
+    page.flap("api", 3)
+    page.wait(30 * MINUTE)
+    page.changes.append(change(DOWN, began := page.clock.now - MINUTE))
+    page.wait(2 * MINUTE)
+    assert page.conditions()[-2:] == ["up", "down"]
+    assert page.emails[-1]["components"][0]["at"] == format_instant(began)

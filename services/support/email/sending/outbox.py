@@ -64,9 +64,10 @@ _columns, _earlier = outgoing_emails.c, outgoing_emails.alias().c
 _WOULD_OVERTAKE = _columns.purpose.in_(AUTOMATIC) & exists().where(
     _earlier.recipient == _columns.recipient,
     _earlier.created_at.between(_columns.created_at - GIVE_UP_MS, _columns.created_at - 1),
-    (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,  # joined: use the recipient's index
+    # With the plain columns, the database would search all waiting emails instead of the recipient's.
+    (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,
 )
-"""A subscriber gets ups and downs in order, so that the last one is true."""
+"""Whether an earlier up or down still waits for this subscriber. Only in order is the last email true."""
 
 
 def queue_email(
