@@ -50,7 +50,8 @@ async def test_staff_see_compressed_results_but_no_aborted_ones(topics):
     results = LatestResults(topics, wall_clock, lambda _: None)
     running = asyncio.create_task(results.run())
     try:
-        assert list(await until(lambda: results.of("app"))) == [("zurich", "icmp")]
+        await until(lambda: results.is_read)
+        assert list(results.of("app")) == [("zurich", "icmp")]
     finally:
         running.cancel()
         await asyncio.wait({running})

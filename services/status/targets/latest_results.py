@@ -53,7 +53,7 @@ Results = Mapping[tuple[str, str], LatestResult]
 class LatestResults:
     """`locations` has when each was heard of last (ms), `read_from` since when results were read without a
     gap (ms). `last_slots` has the highest slot of each target that counts for the SLA service (ms).
-    `on_declared` gets the declarations of agents."""
+    `on_declared` gets the declarations of agents. `is_read` is false until this process has caught up."""
 
     def __init__(
         self, kafka: KafkaSettings, clock: Clock, on_declared: Callable[[TargetDeclared], None]
@@ -63,7 +63,7 @@ class LatestResults:
         self._removed: dict[str, int] = {}
         self.locations: dict[str, int] = {}
         self.last_slots: dict[str, int] = {}
-        self.read_from = 0
+        self.read_from, self.is_read = 0, False
 
     def of(self, target: str) -> Results:
         """The latest results of a target, or of a trial."""
@@ -88,21 +88,23 @@ class LatestResults:
 
     async def _consume(self) -> None:
         async with follow_partitions(self._kafka, "garant-status-results") as reader:
-            reader.assign(await self._find_starts(reader.consumer))
+            starts, ends = await self._find_offsets(reader.consumer)
+            reader.assign(starts)
             while True:
+                self.is_read = all(reader.positions[one] >= end for one, end in ends.items())
                 for record in await reader.fetch(LONG_WAIT_MS, max_records=_RECORDS_AT_ONCE):
                     self._apply(record)
                     await asyncio.sleep(0)
 
-    async def _find_starts(self, consumer: AIOKafkaConsumer) -> dict[TopicPartition, int]:
-        """The offset in each partition from which to read. Raises OperatorError until the topic exists."""
+    async def _find_offsets(self, consumer: AIOKafkaConsumer) -> tuple[dict[TopicPartition, int], ...]:
+        """Each partition's first offset to read, and its end. Raises OperatorError until the topic exists."""
         partitions = await list_partitions(consumer, [self._kafka.topic(PROBE_RESULTS)])
         if not partitions:
             raise OperatorError(f"topic {self._kafka.topic(PROBE_RESULTS)} does not exist yet")
         ends = await consumer.end_offsets(partitions)
         self.read_from = self._clock() - _READ_BACK_MS
         recent = await consumer.offsets_for_times(dict.fromkeys(partitions, self.read_from))
-        return {one: first.offset if (first := recent.get(one)) else end for one, end in ends.items()}
+        return {one: first.offset if (first := recent.get(one)) else end for one, end in ends.items()}, ends
 
     def _apply(self, record: KafkaRecord) -> None:
         try:

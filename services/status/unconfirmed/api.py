@@ -65,8 +65,8 @@ def unconfirmed_routes(
         """Which of the credits would be smaller without unconfirmed outages, by all that is on
         `uptime.changes` now. Billing asks before it books them."""
         has_monitors, watch.asked_at = watch.has_monitors, clock()
-        if has_monitors and not credits:
-            return CreditCheck(has_monitors=True, unconfirmed=[])
+        if has_monitors and not (credits and watch.has_read_votes):
+            return CreditCheck(has_monitors=True, unconfirmed=None if credits else [])
         try:
             consumer.check_caught_up()
             if has_monitors:

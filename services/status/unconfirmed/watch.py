@@ -98,6 +98,11 @@ class MonitorWatch:
         locations = self._projection.state.locations.values()
         return any(one.monitor and (not one.trusted or one.repeats_every_s) for one in locations)
 
+    @property
+    def has_read_votes(self) -> bool:
+        """Whether the latest votes are known. Until then, an expired outage can look like a trusted one."""
+        return self._results.is_read
+
     async def read_spans(self) -> list[ReportedSpan]:
         """Looks at the latest votes, and returns all downtime that rests on monitors alone."""
         state, before, rows, expired = self._projection.state, self._seen_until, [], []

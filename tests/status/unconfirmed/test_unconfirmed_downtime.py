@@ -2,6 +2,7 @@
 projection, for CHF 3,000 a month."""
 
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from msgspec.structs import replace
@@ -12,12 +13,14 @@ from garant.time import DAY, HOUR, MINUTE
 from services.console.screens.credits.explanation import _list_reporters
 from services.status.history.snapshot import decode_snapshot, encode_snapshot, open_projection
 from services.status.history.target_history import forget_before, staff_corrections
-from services.status.targets.latest_results import LatestResult
+from services.status.targets.latest_results import LatestResult, LatestResults
+from services.status.unconfirmed.api import unconfirmed_routes
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
 from shared.locations.monitors import REPEATS_STOPPED
 from shared.requests.status.locations import CreditTotal
+from shared.settings import KafkaSettings
 from tests.audit.test_other_terms import explain
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
 from tests.sla.story import Story, corrected, granted, instant, observed, started, state
@@ -326,3 +329,14 @@ async def test_staff_are_asked_about_a_trusted_monitors_outage_until_they_have_d
     assert await after_restart(29, "up") == ([("outages_unconfirmed", 0)], [(at(28), True)])
     page.record(corrected(at(27), at(28), "up"))
     assert await after_restart(30, "up") == ([], [])
+
+
+async def test_after_a_restart_no_credit_is_cleared_before_the_latest_votes_are_read(engine):
+    page = page_of(replace(trust("kuma"), repeats_every_s=300), down(1, KUMA), gap(2))
+    results = LatestResults(KafkaSettings(), lambda: at(2), print)
+    watch = MonitorWatch(engine, page.projection, results, lambda: at(2))
+    check = unconfirmed_routes(Mock(read_to_end=AsyncMock()), None, watch, lambda: at(2)).routes[-1].endpoint
+    credit = CreditTotal(subscription="S-1", credit="S-1/outage/1", total=100, partition=0, offset=0)
+    assert (await check([credit])).unconfirmed is None
+    results.is_read = True
+    assert (await check([credit])).unconfirmed == [False]
