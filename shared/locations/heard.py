@@ -42,8 +42,9 @@ class HeardLocations:
 
     def alerts(self, location: LocationConfigured) -> dict[str, MonitorReported]:
         """A monitor's alerts, by their ids."""
-        known = self._alerts.get(location.location, {})
-        return {alert: one for alert, one in known.items() if _time_of(one) >= location.added_at}
+        known, added = self.known_alerts(location.location).items(), location.added_at
+        # The first condition only saves time: the receiver asks with every call.
+        return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
 
     def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:
         """Like `alerts`, but it copies nothing, so it may have those of an earlier location of this name."""

@@ -70,13 +70,13 @@ def add_report(
         last, is_open = known[-1], is_down(before, location)
         is_older = at is not None and at <= last.at
         if isinstance(report, Firing) and is_older and not is_open:
-            at, since = None, Instant(at or 0)
+            at, since = None, Instant(at or 0)  # an alert that fires again is dated by its arrival
         elif report.state == "up" and is_older and last.since and (at or 0) >= last.since:
             at = None  # it ends the outage that fired again, which is dated by its arrival too
         elif (isinstance(report, Firing) and is_older) or _is_known(before, location, report, now):
-            is_renewed = is_open and report.state == "down" and _repeats_every_ms(before, location)
-            is_present = isinstance(report, Firing) or at is None or at >= last.at
-            return replace(before, repeated_at=Instant(now)) if is_renewed and is_present else before
+            can_expire = is_open and report.state == "down" and _repeats_every_ms(before, location)
+            is_current = isinstance(report, Firing) or at is None or at >= last.at
+            return replace(before, repeated_at=Instant(now)) if can_expire and is_current else before
     # A report without a time is the newest, even if the monitor's clock is ahead or ours was set back.
     at = max([now, *(one.at for one in known)]) if at is None else at
     change = ReportedChange(Instant(at), report.state, Instant(now), since)

@@ -42,6 +42,8 @@ def apply_change(
         dismissed = {one for one in dismissed if one.rpartition("-")[0] in changes}  # see `MissedSpan.id`
     if "silent_after_minutes" in given:
         location = replace(location, silent_after_s=(change.silent_after_minutes or 0) * 60 or None)
+    if location.monitor == "gatus" and change.repeats_every_minutes in range(1, 5):
+        raise InvalidRequest("repeats_every_minutes: Gatus cannot repeat that often; choose 5 or more")
     if "repeats_every_minutes" in given:
         location = replace(location, repeats_every_s=(change.repeats_every_minutes or 0) * 60 or None)
     changed = replace(

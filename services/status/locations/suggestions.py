@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
@@ -35,7 +36,7 @@ def suggest_corrections(
                 if call_before <= location.cleared.get(alert.name, -1) <= end:
                     continue
                 start = max(end - _SAME_CHANGE_MS, call_before + interval_ms)
-            if start >= end or span.id in location.dismissed or is_corrected(history, start, end):
+            if start >= end or span.id in location.dismissed:
                 continue
             # The end of one alert says nothing about the target while another alert lasts.
             if span.state == "up" and any(_was_down(one, start, end) for one in alerts if one is not alert):
@@ -47,7 +48,8 @@ def suggest_corrections(
             otherwise_ms = sum(until - since for since, until, state in states if state not in agreeing)
             # All of a short span must be missing, and it must be long enough to have changed the state.
             least_ms = max(end - start, target.confirm_down * interval_ms)
-            if otherwise_ms >= (end - start if span.starts_at is None else min(least_ms, LATE_MS)):
+            is_missing = otherwise_ms >= (end - start if span.starts_at is None else min(least_ms, LATE_MS))
+            if is_missing and not is_corrected(history, start, end):  # last, because it reads all corrections
                 yield span
 
 
@@ -55,10 +57,13 @@ def _date_by_history(alert: MonitorReported, target: TargetConfigured, timeline:
     """The alert as if each outage had been reported only when the history begins to show it. A call that came
     in time has no effect either while its name has no target, or while the monitor counts as silent."""
     usual_ms, changes = LATE_MS + target.confirm_down * target.interval_s * SECOND, []
+    since = min(timeline.through - 1, *(one.received_at for one in alert.changes))
+    spans = spans_between(timeline, since, timeline.through, lambda _: 0)
+    outages = [(start, end) for start, end, state in spans if state == TimelineState.DOWN]
     for one in alert.changes:
         if one.state == "down" and one.received_at < timeline.through:
-            spans = spans_between(timeline, one.received_at, timeline.through, lambda _: 0)
-            shown_at = next((at for at, _, state in spans if state == TimelineState.DOWN), timeline.through)
+            ended = bisect_right(outages, int(one.received_at), key=lambda outage: outage[1])
+            shown_at = outages[ended][0] if ended < len(outages) else timeline.through
             if shown_at - one.received_at > usual_ms:
                 changes.append(replace(one, received_at=Instant(shown_at)))
                 continue

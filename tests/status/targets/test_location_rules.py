@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
+from garant.errors import InvalidRequest
 from garant.events import (
     AgentCondition,
     Check,
@@ -19,8 +21,10 @@ from garant.events import (
 )
 from garant.time import HOUR, MINUTE, parse_instant
 from services.status.conditions.finders import find_in_events
+from services.status.history import target_history
 from services.status.history.projection import ConfiguredTarget
 from services.status.history.target_history import TargetHistory, apply_event
+from services.status.locations import suggestions
 from services.status.locations.changes import apply_change
 from services.status.locations.findings import find_in_locations, list_agents_conditions
 from services.status.locations.location_view import LocationViews
@@ -254,3 +258,29 @@ def test_a_silent_location_is_reported_by_one_service_only() -> None:
         (name, ["agent"]),
         ("location_silent", ["local"]),
     ]
+
+
+def test_suggestions_go_through_a_flapping_targets_history_once() -> None:
+    site = Installation("quiet")
+    changes = [(5 * number, "down" if number % 2 else "up") for number in range(1, 49)]
+    site.measure((0, "up"), *changes)
+    site.report(*((at, state, at + 2) for at, state in changes))
+    with (
+        patch.object(suggestions, "spans_between", wraps=suggestions.spans_between) as spans,
+        patch.object(target_history, "staff_corrections", return_value=[]) as corrections,
+    ):
+        assert site.suggested() == []
+    assert (sum(call.args[2] == NOW for call in spans.call_args_list), corrections.call_count) == (1, 0)
+
+
+def test_gatus_cannot_be_expected_to_repeat_more_often_than_it_allows() -> None:
+    gatus, heard = LocationConfigured("main", "digest", START, "a", "gatus"), Installation().heard
+
+    def expect(minutes: int) -> int | None:
+        return apply_change(
+            gatus, LocationChange(repeats_every_minutes=minutes), (), heard, NOW
+        ).repeats_every_s
+
+    assert [expect(0), expect(5)] == [None, 300]
+    with pytest.raises(InvalidRequest, match="choose 5 or more"):
+        expect(4)
