@@ -39,8 +39,8 @@ def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: 
     if is_monitor:
         minutes = form.number("silent_after_minutes", 1, 10_080) if "sign_of_life" in form.values else 0
         settings |= {"trusted": "trusted" in form.values, "silent_after_minutes": minutes}
-    if "repeats_every_minutes" in form.values:
-        settings["repeats_every_minutes"] = form.number("repeats_every_minutes", 0, 1_440)
+    if (repeats := "repeats_every_minutes") in form.values:
+        settings[repeats] = form.number(repeats, 0, 1_440) if form.values[repeats].strip() else 0
     return settings
 
 
