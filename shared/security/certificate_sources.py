@@ -34,15 +34,16 @@ class TlsServer(NamedTuple):
 CertificateSource = CertificateFile | TlsServer
 
 
-def tls_context(ca_file: Path | str | None) -> ssl.SSLContext:
+def tls_context(ca_file: Path | str | None, protocol: str = "http") -> ssl.SSLContext:
     """Python's strict default context, which trusts `ca_file` as it is now, or the system's authorities.
-    Loading them is slow, so callers share the context and must not change it. Raises OSError."""
+    Loading them is slow, so the callers of one `protocol` share the context. Protocols cannot: httpcore makes
+    its context offer HTTP (ALPN), which a mail server may refuse. Raises OSError."""
     source = ca_file or ssl.get_default_verify_paths().cafile
-    return _load_certificates(ca_file, source and (source, Path(source).stat().st_mtime_ns))
+    return _load_certificates(ca_file, protocol, source and (source, Path(source).stat().st_mtime_ns))
 
 
 @lru_cache(maxsize=256)
-def _load_certificates(ca_file: Path | str | None, _version: object) -> ssl.SSLContext:
+def _load_certificates(ca_file: Path | str | None, _protocol: str, _version: object) -> ssl.SSLContext:
     return ssl.create_default_context(cafile=ca_file)
 
 

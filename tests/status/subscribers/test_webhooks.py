@@ -47,6 +47,8 @@ from services.status.subscribers.webhooks import (
     remove_webhook,
 )
 from services.status.tables import webhook_calls
+from services.support.email.sending.smtp_session import open_session
+from services.support.mail_servers.options import SmtpRelay
 from shared.database import read_transaction, write_transaction
 from tests.databases import SetClock
 from tests.status.helper import NOW, change, clock, component, site
@@ -195,6 +197,23 @@ async def test_calls_share_one_tls_context_until_the_authorities_change(
     assert create.call_count == 1
     both(tmp_path, other)
     assert "certificate" in (await post(queued_call(receiver.url), rules, NOW)).reason.lower()
+
+
+async def test_a_call_does_not_make_emails_offer_http_to_their_relay(receiver: WebhookReceiver) -> None:
+    rules, hello = local(receiver), asyncio.Future[bytes]()
+    assert (await post(queued_call(receiver.url), rules, NOW)).accepted
+
+    async def read_hello(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        header = await reader.readexactly(5)
+        hello.set_result(await reader.readexactly(int.from_bytes(header[3:])))
+        writer.close()
+
+    async with await asyncio.start_server(read_hello, "127.0.0.1", 0) as relay:
+        with pytest.raises(ConnectionError):
+            await open_session(
+                SmtpRelay(*relay.sockets[0].getsockname(), tls="implicit", ca_file=rules.ca_file)
+            )
+    assert b"http/1.1" not in hello.result()
 
 
 # What is posted

@@ -98,4 +98,4 @@ async def _log_in_with_token(smtp: aiosmtplib.SMTP, relay: SmtpRelay, token: Acc
 
 
 async def _verifying_context(relay: SmtpRelay) -> ssl.SSLContext:
-    return await asyncio.to_thread(tls_context, relay.ca_file)
+    return await asyncio.to_thread(tls_context, relay.ca_file, "smtp")
