@@ -26,6 +26,8 @@ ROOT_FEEDS = {"history.atom": "feed.atom", "history.rss": "feed.rss"}
 """The addresses of Atlassian Statuspage's feeds, which a vendor's readers keep after a move, and the feed
 that each one repeats."""
 NEWEST = 100
+CHANGES_MOST = 500
+"""A month with more changes than this has a page for each day."""
 _NAMESPACE = uuid.UUID("5b1f3c52-9a1e-5f0e-8d0c-6f1d6a1c2b7e")
 
 
@@ -170,6 +172,8 @@ def _change_entry(change: ConditionChange, site: Site, locale: Locale) -> FeedEn
     elif change.confirmed_at != change.at:
         confirmed_at = _local_and_utc(change.confirmed_at, site, locale)
         lines.append(locale.text("change_confirmed", time=confirmed_at))
+    has_day_pages = len(site.changes.get(site.month_at(change.at), ())) > CHANGES_MOST
+    day = f"{local_date(change.at, site.zone):%d}/" if has_day_pages else ""
     return FeedEntry(
         id=_urn(f"change/{change.id}"),
         kind="change",
@@ -177,7 +181,7 @@ def _change_entry(change: ConditionChange, site: Site, locale: Locale) -> FeedEn
         updated_at=max(change.at, change.confirmed_at),
         title=title,
         text="\n".join(lines),
-        link=f"{_history(change.at, site)}#c-{change.id}",
+        link=f"{_history(change.at, site)}{day}#c-{change.id}",
     )
 
 

@@ -18,6 +18,7 @@ from msgspec import Struct
 
 from garant.time import DAY, MINUTE
 from services.status.pages.badges import component_badge, favicon, overall_badge
+from services.status.pages.feeds import CHANGES_MOST as CHANGES_MOST
 from services.status.pages.feeds import (
     FEEDS,
     ROOT_FEEDS,
@@ -42,8 +43,6 @@ BARS_MOST = 100
 """A group with more components than this is shown without bars; each component's own page has them."""
 LATEST = 5
 """How many outages and past incidents the front page shows."""
-CHANGES_MOST = 500
-"""A month with more changes than this has a page for each day."""
 _PART_CHANGES, _PART_LINKS = 100, 50
 """A numbered part of a day has 100 changes, and a page links to the 50 parts before it."""
 _MAINTENANCE_MOST = 20
@@ -174,7 +173,8 @@ class SiteFiles:
     def _feeds(self) -> Iterator[PageFile]:
         site = self._site
         subjects = newest_subjects(site)
-        shows = (self._head, self._names, subjects, None if subjects else site.written_at // DAY)
+        split = {month for month, changes in site.changes.items() if len(changes) > CHANGES_MOST}
+        shows = (self._head, self._names, split, subjects, None if subjects else site.written_at // DAY)
         for language, locale in LOCALES.items():
             feed = cache(partial(make_feed, site, locale, subjects))
             for name in FEEDS:
@@ -200,9 +200,9 @@ class SiteFiles:
             entries = [one for one in self._entries if one.at < end and start <= min(one.until, site.as_of)]
             works = tuple(one for one in site.maintenance if site.month_at(one.starts_at) == month)
             days, is_split = _by_day(changes, site.zone), len(changes) > CHANGES_MOST
-            begun = dict(_by_day([one for one in entries if is_split and one.at >= start], site.zone))
+            begun_on = dict(_by_day([one for one in entries if is_split and one.at >= start], site.zone))
             # An outage that outlasts a maintenance can begin on a day without any change.
-            days = sorted({**dict.fromkeys(begun, ()), **dict(days)}.items(), reverse=True)
+            days = sorted({**dict.fromkeys(begun_on, ()), **dict(days)}.items(), reverse=True)
             folder, shows = f"history/{month:%Y-%m}/", (months, self._names, entries, works, changes)
             values = {
                 "months": months,
@@ -217,8 +217,8 @@ class SiteFiles:
             for day, of_day in days if is_split else ():
                 values |= {"day": day, "works": (), "by_day_pages": False}
                 parts, urgent = list[tuple[str, int]](), day == today and bool(self._changed)
-                for name, own_changes, own_entries in _split_day(of_day, begun.get(day, ())):
-                    path, earlier = f"{folder}{day:%d}/{name}", parts[-_PART_LINKS:]
+                for subfolder, own_changes, own_entries in _split_day(of_day, begun_on.get(day, ())):
+                    path, earlier = f"{folder}{day:%d}/{subfolder}", parts[-_PART_LINKS:]
                     values |= {"entries": own_entries, "changes_by_day": [(day, own_changes)]}
                     shows_day = (months, self._names, own_changes, own_entries, earlier)
                     yield from self._pages(path, "history.html", shows_day, urgent, earlier=earlier, **values)
