@@ -68,11 +68,15 @@ def _last_outage(line: Timeline, until: int) -> int:
     return next((line.changed_at[number] for number in numbers if line.states[number] == "down"), until)
 
 
+def _is_breached(month: Month) -> bool:
+    return (month.quarter or month).met is False
+
+
 def _mark_breach(month: Month, spans: list[ReportedSpan], zone: str) -> Month:
     period = period_containing(month.month, month.length)
     start, end = day_start(period.first, zone), day_start(period.end, zone)
     is_touched = any(span.starts_at < end and start < span.ends_at for span in spans)
-    return replace(month, is_unconfirmed=is_touched and (month.quarter or month).met is False)
+    return replace(month, is_unconfirmed=is_touched and _is_breached(month))
 
 
 class MonitorWatch:
@@ -137,14 +141,17 @@ class MonitorWatch:
 
     def mark_breaches(self, site: Site) -> Site:
         """Returns the public page with a mark on each breach that includes unconfirmed downtime."""
-        components, spans = dict(site.components), defaultdict(list)
-        for span in leave_out_corrected(self._find_spans(), self._projection.state.targets):
+        components, spans, state = dict(site.components), defaultdict(list), self._projection.state
+        breached = {id for id, one in components.items() if any(map(_is_breached, one.months))}
+        configs = [one for one in self._projection.config.components if one.id in breached]
+        targets = {id: state.targets[id] for one in configs for id in one.targets if id in state.targets}
+        reported = find_reported_spans(replace(state, targets=targets), self._lone, expired=self._expired)
+        for span in leave_out_corrected(reported, targets):
             spans[span.target].append(span)
-        for config in self._projection.config.components:
-            own = [span for target in config.targets for span in spans[target]]
-            if own and (component := components.get(config.id)):
-                months = tuple(_mark_breach(month, own, site.zone) for month in component.months)
-                components[config.id] = replace(component, months=months)
+        for config in configs:
+            if own := [span for target in config.targets for span in spans[target]]:
+                months = tuple(_mark_breach(month, own, site.zone) for month in components[config.id].months)
+                components[config.id] = replace(components[config.id], months=months)
         return replace(site, components=components)
 
     async def read_unconfirmed(self) -> list[ReportedSpan]:

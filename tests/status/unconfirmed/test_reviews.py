@@ -124,6 +124,13 @@ def test_the_public_page_says_when_a_breach_includes_unconfirmed_downtime():
     assert count_marks() == [0, 0]
 
 
+def test_writing_the_page_reads_no_outages_of_a_component_without_a_breach(monkeypatch):
+    customer, walked = Customer(promise(), down(1, KUMA), up(1.01)), []
+    monkeypatch.setattr("services.status.unconfirmed.downtime._walk", lambda *args: walked.append(args) or ())
+    site = customer.page.record(observed(at(50))).at(at(50))
+    assert (customer.watch.mark_breaches(site), len(walked)) == (site, 0)
+
+
 @pytest.mark.parametrize(("vote", "is_under_review"), [(KUMA, True), (AGENT, False)])
 def test_the_alert_about_a_right_says_whether_it_is_under_review(vote, is_under_review):
     customer = Customer(promise(uptime(termination=ONCE)), down(1, vote), up(31))
