@@ -41,9 +41,9 @@ class Payer(Struct, frozen=True, gc=False):
     is_limited: bool = False
     """Whether a cap or a minimum can lower its credits. It then shares its `rates` with nobody."""
     unlimited: Payer | None = None
-    """A limited payer without its limits, which shares its `rates`."""
-    caps: CapCache = {}
-    """The cache stays valid, because a payer is replaced when its subscription or the terms change."""
+    """For a limited payer: the same subscription without limits, whose `rates` other payers can share."""
+    cap_cache: CapCache = {}
+    """The amounts of its caps. They stay valid: a payer is replaced when its subscription or terms change."""
 
     @property
     def unit(self) -> SubscriptionHistory:

@@ -129,7 +129,7 @@ class TimeBudget:
                 )
         self.credits: dict[Hashable, Credits] = {}
         """By `Payer.rates`."""
-        self._earned: dict[Hashable, list[list[tuple[CreditKey, CreditAmount, Fraction]]]] = {}
+        self._unit_credits: dict[Hashable, list[list[tuple[CreditKey, CreditAmount, Fraction]]]] = {}
 
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
         """The period's uptime until `now` (ms); None while nothing is measured."""
@@ -156,11 +156,12 @@ class TimeBudget:
         if not payer.is_limited:
             self.credits[payer.rates] = Credits(*(before_rounding(one.values()) for one in self._earn(view)))
             return
-        if len(payer.caps) > 8:  # each day with an outage can add some
-            payer.caps.clear()
+        if len(payer.cap_cache) > 8:  # it would grow with each day that has an outage
+            payer.cap_cache.clear()
         earned = self._earn_at_price(view, payer.unlimited or payer)
-        rest = pending_credits(view, self.as_of), granted_totals(view), payer.caps
-        self.credits[payer.rates] = Credits(*(within_caps(view, each, *rest) for each in earned))
+        pending, granted = pending_credits(view, self.as_of), granted_totals(view)
+        capped = (within_caps(view, each, pending, granted, payer.cap_cache) for each in earned)
+        self.credits[payer.rates] = Credits(*capped)
 
     def _earn(self, view: SubscriptionView) -> list[dict[CreditKey, CreditAmount]]:
         """The credits before caps, for each field of `Credits`."""
@@ -170,8 +171,8 @@ class TimeBudget:
 
     def _earn_at_price(self, view: SubscriptionView, payer: Payer) -> list[dict[CreditKey, CreditAmount]]:
         """The totals of `_earn`, from one computation for all payers with the same rates."""
-        if (units := self._earned.get(payer.rates)) is None:
-            units = self._earned[payer.rates] = [
+        if (units := self._unit_credits.get(payer.rates)) is None:
+            units = self._unit_credits[payer.rates] = [
                 [*zip(each, each.values(), before_rounding(each.values()), strict=True)]
                 for each in self._earn(replace(view, subscription=payer.unit))
             ]

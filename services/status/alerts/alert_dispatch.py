@@ -117,14 +117,14 @@ class AlertDispatcher:
             "termination": partial(self._termination_watch.find_alerts, now),
         }
         for kind, find in finders.items():
-            if kind not in self._searches or self._has_ended(kind):
+            if kind not in self._searches or self._collect_search(kind):
                 search = asyncio.to_thread(self._search, kind, find, state.terms.zone, now)
                 self._searches[kind] = asyncio.create_task(search)
                 await asyncio.wait({self._searches[kind]}, timeout=patience_s)
-                self._has_ended(kind)
+                self._collect_search(kind)
 
-    def _has_ended(self, kind: str) -> bool:
-        """Forgets the search for `kind` if it has ended, and raises its DBAPIError."""
+    def _collect_search(self, kind: str) -> bool:
+        """Returns whether the search for `kind` has ended. If so, forgets it and raises its DBAPIError."""
         if is_done := self._searches[kind].done():
             self._searches.pop(kind).result()
         return is_done

@@ -116,6 +116,6 @@ async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) 
 
 
 def _rest_s(took_s: float) -> float:
-    """Every update computes the budgets of all targets that are down. So it gets a tenth of the time, and
-    up to a half only where budgets would otherwise be more than 15 s old."""
+    """The pause after an update that took `took_s`. Updates never stop while a target is down, so they get
+    a tenth of the time, or up to a half where budgets would otherwise be more than 15 s old."""
     return max(_UPDATE_EVERY_S, took_s, min(9 * took_s, 15 - took_s))

@@ -23,7 +23,7 @@ older than a minute."""
 FILES_AT_LEAST = 25
 """So many of the less urgent files are written each time, so that all get their turn however fast things
 change."""
-_CALM_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
+_FORGOTTEN_PER_S, _BUSY_OVER, _RECENT_MOST = 3, 20, 50
 """Changes of components are counted up to 50, and three are forgotten each second. The page is busy while
 the count is over 20, which is for at most ten seconds after the last change."""
 _BUSY_TURNS, _TURN_S = 20, 1.0
@@ -74,7 +74,7 @@ class PageFolder:
         so far after each file. Raises OSError."""
         turn_ends = time.monotonic() + _TURN_S
         changed = [one.id for one in site.components.values() if self._has_new_condition(one)]
-        forgotten = _CALM_PER_S * abs(site.written_at - self._counted_at) / 1_000
+        forgotten = _FORGOTTEN_PER_S * abs(site.written_at - self._counted_at) / 1_000
         self._recent_changes = min(max(self._recent_changes - forgotten, 0) + len(changed), _RECENT_MOST)
         self._counted_at = site.written_at
         language = site.brand.default_language(self._default)
@@ -88,9 +88,9 @@ class PageFolder:
                 later.append(file)
         later.sort(key=lambda file: self._as_of(file) + (OLD_AFTER_MS if self._is_current(file) else 0))
         paths = list[str]()
-        turn = len(files) // _BUSY_TURNS if self.is_busy else 0
+        files_in_turn = len(files) // _BUSY_TURNS if self.is_busy else 0
         for number, file in enumerate([*urgent, *later], -len(urgent)):
-            is_due = number < FILES_AT_LEAST or (number < turn and time.monotonic() < turn_ends)
+            is_due = number < FILES_AT_LEAST or (number < files_in_turn and time.monotonic() < turn_ends)
             if not is_due and is_outdated():
                 break
             self._write_file(file, site)

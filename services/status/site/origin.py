@@ -33,7 +33,7 @@ class PageFeed:
     def __init__(self, folder: Path, has_page: Callable[[], bool]) -> None:
         self._folder, self._has_page = folder, has_page
         self._changed, self._is_closed = asyncio.Event(), False
-        self._recent: deque[Collection[str] | None] = deque(maxlen=20)
+        self._recent: deque[Collection[str] | None] = deque(maxlen=20)  # each change's paths, newest first
         self._count = 0
 
     def note_change(self, paths: Collection[str] | None = None) -> None:
@@ -66,12 +66,15 @@ class PageFeed:
             with suppress(TimeoutError):
                 async with asyncio.timeout(HEARTBEAT_S):
                     await changed.wait()
-            known = [one for one in islice(self._recent, self._count - count) if one is not None]
-            paths = {f"/{path}" for path in chain(*known)} if 0 < len(known) == self._count - count else None
+            unsent = self._count - count
+            named = [one for one in islice(self._recent, unsent) if one is not None]
+            # A heartbeat searches the whole folder, and so does any change whose paths are not known.
+            paths = {f"/{path}" for path in chain(*named)} if unsent and len(named) == unsent else None
 
 
 def _changes(folder: Path, sent: dict[str, object], among: set[str] | None) -> Iterator[bytes]:
-    """The lines for what differs from the versions in `sent`, which it updates. `among` None: all files."""
+    """The lines for what differs from the versions in `sent`, which it updates. With `among`, only
+    those paths are compared."""
     found, chunk = list_files(folder, among), bytearray()
     paths = [path for path, version in found.items() if sent.get(path) != version]
     # Stylesheets come before the pages that need them, and front pages before those below.

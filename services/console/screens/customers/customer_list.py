@@ -33,7 +33,7 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     if column in ("plan", "price"):
         read_all = partial(request.billing.request, "GET", LIST_SUMMARIES.path)
         answer = request.unless_away(lambda: unless_missing(read_all))
-        rows = _sum_up(answer.body, today) if answer else {}
+        rows = _build_all_rows(answer.body, today) if answer else {}
     ordered = sort_accounts(names, rows, column, sort != column)
     first = ordered.index(after) + 1 if after in names else 0
     shown = {account: names[account] for account in ordered[first : first + _SHOWN_MOST]}
@@ -59,8 +59,8 @@ def show(request: StaffRequest, q: str = "", after: str = "", sort: str = "name"
     )
 
 
-@lru_cache(maxsize=1)  # billing's answer seldom changes between two pages, and summing it up takes longest
-def _sum_up(summaries: bytes, today: date) -> dict[str, CustomerRow]:
+@lru_cache(maxsize=1)  # billing's answer seldom changes between two pages, and reading it takes longest
+def _build_all_rows(summaries: bytes, today: date) -> dict[str, CustomerRow]:
     sold = LIST_SUMMARIES.read(json.loads(summaries))
     return {row.account: row for row in build_rows({one.account: "" for one in sold}, sold, [], today)}
 

@@ -49,7 +49,7 @@ def apply_caps(
 
     Granted credits that are not in `earned` also use up the caps, with their current totals. A caller that
     tries several forecasts can pass the `granted_totals`, and a `cache` of this subscription's `cap_on`.
-    Events need the exact spelling of a cap, and so no cache: 30 and 30.0 percent are the same key.
+    Pass no cache for events: they quote a cap as written, and the cache takes 30.0 percent for 30.
     """
     granted = granted_totals(view) if granted is None else granted
     capped, sums = dict[CreditKey, CreditAmount](), [(0, 0)]
