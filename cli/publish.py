@@ -24,6 +24,7 @@ from garant.events import (
     ClockAdvanced,
     DowntimeCorrected,
     Event,
+    LocationEvent,
     MaintenanceAnnounced,
     MaintenanceCancelled,
     ProbeResults,
@@ -55,6 +56,7 @@ from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
 
+_Publishable = Event | TargetConfigured | LocationEvent
 _MAX_UNACKNOWLEDGED = 2_000
 _CLOCK_DIFFERENCE_MS = MINUTE
 _FIRST_RULES_WITH_COUNT_BATCHES = 7
@@ -191,7 +193,7 @@ def _find_left_out(written: dict[str, Any], event: Event) -> Iterator[tuple[KeyP
 
 async def publish_events(
     settings: KafkaSettings,
-    events: Iterable[Event | TargetConfigured],
+    events: Iterable[_Publishable],
     source: str,
     progress: Callable[[int], None] = lambda _: None,
 ) -> int:
@@ -216,11 +218,11 @@ async def publish_events(
 
 
 async def _send(
-    broker: KafkaBroker, settings: KafkaSettings, event: Event | TargetConfigured, source: str
+    broker: KafkaBroker, settings: KafkaSettings, event: _Publishable, source: str
 ) -> list[asyncio.Future[Any]]:
     """Sends the event in one record, or in one for each partition to which its targets belong."""
     topic = settings.topic(TOPIC_OF[type(event)])
-    records: Iterable[tuple[int | None, Event | TargetConfigured]] = [(None, event)]
+    records: Iterable[tuple[int | None, _Publishable]] = [(None, event)]
     if isinstance(event, ProbeResults | TargetsObserved):
         records = split_by_partition(event, await count_partitions(broker, topic))
     waiting = []

@@ -92,6 +92,7 @@ class Manifest(Struct, frozen=True):
     """What an installation can be restored from, with databases that were dumped before `began_at`.
 
     `partition_counts` has the number of partitions of each topic, and `garant` the version that wrote it.
+    `open_outages` has a `MonitorReported`, as JSON, for each outage whose end its monitor has not reported.
     """
 
     format: int
@@ -100,6 +101,7 @@ class Manifest(Struct, frozen=True):
     partition_counts: dict[str, int]
     partitions: tuple[ArchivedPartition, ...]
     snapshots: tuple[ArchivedSnapshot, ...] = ()
+    open_outages: tuple[str, ...] = ()
 
     def paths(self) -> set[str]:
         """Returns the paths of all files that belong to the archive, without the manifest."""

@@ -2,20 +2,26 @@
 
 Without a snapshot a projection reads its input from the beginning. For the SLA projection that only takes
 longer, as the journal is kept for ever. The uptime projection needs its snapshots, as Kafka deletes
-`probe.results` after some weeks.
+`probe.results` after some weeks. The receiver needs the monitors' open outages, which would otherwise end.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from hashlib import sha256
 
 from cli.archive.manifest import ArchivedSnapshot, Manifest
 from cli.archive.storage import Storage
+from cli.publish import publish_events
+from garant.events import MonitorReported
+from garant.events.codec import Undecodable, decode_location_event, encode
 from services.sla.runtime.state_store import StateStore, StateUnusable, read_state
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.permissions import PermissionMissing
 from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
-from shared.topics import SLA_STATE, UPTIME_STATE
+from shared.topics import PROBE_LOCATIONS, SLA_STATE, UPTIME_STATE
 
 FOLDER = "snapshots/"
 _TOPICS = {UPTIME_STATE.name: UPTIME_STATE, SLA_STATE.name: SLA_STATE}
@@ -49,8 +55,21 @@ async def copy_snapshots(
     return tuple(snapshots)
 
 
+def read_open_outages(settings: KafkaSettings) -> Iterator[str]:
+    """Yields the monitors' alerts whose last change is to down, as JSON."""
+    with suppress(PermissionMissing):  # an installation without the receiver needs no access to its topic
+        latest = {record.key: record.value for record in read_topic(settings, PROBE_LOCATIONS)}
+        for value in filter(None, latest.values()):
+            with suppress(Undecodable):  # the receiver skips it too
+                event = decode_location_event(value)
+                if isinstance(event, MonitorReported) and event.changes[-1].state == "down":
+                    yield encode(event).decode()
+
+
 async def restore_snapshots(settings: KafkaSettings, storage: Storage, manifest: Manifest) -> None:
-    """Writes the snapshots of the archive to their topics, which are empty."""
+    """Writes the archive's snapshots and open outages to their topics, which are empty."""
+    if outages := [decode_location_event(text.encode()) for text in manifest.open_outages]:
+        await publish_events(settings, outages, "/garant/archive")
     broker = service_broker(settings, "archive")
     await broker.start()
     try:

@@ -90,6 +90,7 @@ def write_archive(
     if unlisted:
         report(f"{storage.location}/{MANIFEST} is missing or damaged: the archive is written again")
     saved = asyncio.run(snapshots.copy_snapshots(settings, storage, now_ms, report))
+    outages = tuple(snapshots.read_open_outages(settings))
     with open_reader(settings) as consumer:
         ranges = list(_ranges(settings, consumer))
     for at in ranges:  # before any file is replaced
@@ -107,7 +108,7 @@ def write_archive(
         partitions.append(_archive_partition(storage, at, known, report))
         count += _count_records(partitions[-1]) - (0 if known is None else _count_records(known))
     counts = {topic.name: sum(at.topic is topic for at in ranges) for topic in HISTORY}
-    manifest = Manifest(FORMAT, garant, format_instant(now_ms), counts, tuple(partitions), saved)
+    manifest = Manifest(FORMAT, garant, format_instant(now_ms), counts, tuple(partitions), saved, outages)
     if _find_usable_manifest(storage) != earlier:
         raise ArchiveNotWritten(
             f"Another run has written to {storage.location} meanwhile: let only one run at a time."
