@@ -91,7 +91,7 @@ def condition_changes(
     """The changes at `since` or later, the oldest first. The first condition ever is a change from
     "silent"."""
     by_age = sorted(index_staff_corrections(targets).all, key=lambda one: one.at)
-    corrected_at = {edge: int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
+    corrected_at = {int(edge): int(one.at) for one in by_age for edge in (one.starts_at, one.ends_at)}
     imports = [(target, CorrectionIndex(target.imported)) for target in targets if target.imported]
 
     def make_change(at: int, condition: Condition, before: Condition) -> ConditionChange:

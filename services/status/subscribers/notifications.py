@@ -89,6 +89,15 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
             )
 
 
+def _ends_a_series(site: Site, change: ConditionChange) -> bool:
+    """Whether the change ends an outage that closely followed another. Pacing may have left the other one
+    untold, so the length of the last alone would understate the downtime."""
+    began = change.at - (outage_ms(site, change) or 0)
+    return any(
+        began - HOUR < (one.ends_at or 0) <= began for one in site.components[change.component].outages
+    )
+
+
 def _components_changed(
     site: Site, group: Sequence[Announcement], language: Language
 ) -> messages.ComponentsChanged:
@@ -100,7 +109,7 @@ def _components_changed(
             messages.ComponentChange(
                 name=_clip(site.components[one.component].name[language]),
                 at=format_instant(one.at),
-                lasted_ms=outage_ms(site, one),
+                lasted_ms=None if _ends_a_series(site, one) else outage_ms(site, one),
             )
             for one in in_order
         ),

@@ -18,7 +18,7 @@ import msgspec
 from services.status.pages.feeds import feed_entry
 from services.status.pages.locale import LOCALES
 from services.status.pages.plain_text import displayable, one_line
-from services.status.site.model import Correction, Site
+from services.status.site.model import ConditionChange, Correction, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods
 from shared.locales.locale import Language
 
@@ -56,10 +56,11 @@ def announcement_chat_body(
     else:
         entry = feed_entry(subject, site, locale)
         title, lines, path = entry.title, entry.text.split("\n"), entry.link
-    if others:
+    if others and isinstance(subject, ConditionChange):
         ids = [one.components[0] for one in (announcement, *others)]
-        title, path = f"{title} (+{len(others)})", ""
         lines = [locale.label(site.components[id].name, id) for id in ids]
+        more, state = locale.text("others_more", n=len(others)), locale.text(f"state_{subject.condition}")
+        title, path = f"{lines[0]} {more}{locale.text('colon')}{state}", ""
     link = (locale.text("status"), f"{site.url}/{language}/{path}") if site.url else None
     return chat_body(title, lines, link)
 

@@ -11,6 +11,7 @@ from sqlalchemy import Engine
 
 from garant.client.status.targets import Condition
 from garant.time import DAY, HOUR, MINUTE, SECOND, format_instant
+from services.status.site.model import ComponentOutage
 from services.status.subscribers import dispatch
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.webhook_options import WebhookOptions
@@ -90,6 +91,16 @@ def test_a_flapping_component_counts_as_down_until_it_has_settled(engine, restar
     assert (page.chat, len(page.json)) == (["API: down", "API: up"] * 3, 16)
 
 
+@pytest.mark.parametrize(("pause_ms", "lasted_ms"), [(MINUTE, None), (2 * HOUR, 10 * SECOND)])
+def test_back_up_names_no_length_for_the_last_of_a_series_of_outages(engine, pause_ms, lasted_ms):
+    page = Page(engine, "api")
+    starts = page.clock.now, page.clock.now - pause_ms
+    outages = [ComponentOutage("o", "api", at, at + 10 * SECOND, 10 * SECOND, (), False) for at in starts]
+    page.components = [replace(page.components[0], outages=tuple(outages))]
+    page.flap("api", 1)
+    assert page.emails[-1]["components"][0]["lasted_ms"] == lasted_ms
+
+
 def test_flapping_components_do_not_delay_a_new_outage(engine):
     page = Page(engine, "api", "web", "db")
     page.flap("api", 4)
@@ -105,7 +116,7 @@ def test_a_rolling_failure_makes_few_messages_that_cover_every_component(engine)
         page.turn(DOWN, *ids[first : first + 10])
     page.wait(5 * MINUTE)
     assert [(len(one["components"]), one["unlisted"]) for one in page.emails] == [(10, 0)] * 5 + [(50, 20)]
-    assert (page.chat[5:], len(page.json)) == (["C50: down (+69)"], 120)
+    assert (page.chat[5:], len(page.json)) == (["C50 and 69 more: down"], 120)
 
 
 @ON_BOTH
