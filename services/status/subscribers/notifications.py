@@ -89,13 +89,13 @@ def _about(site: Site, group: tuple[Announcement, ...], language: Language) -> m
             )
 
 
-def _ends_a_series(site: Site, change: ConditionChange) -> bool:
-    """Whether the change ends an outage that closely followed another. Pacing may have left the other one
-    untold, so the length of the last alone would understate the downtime."""
-    began = change.at - (outage_ms(site, change) or 0)
-    return any(
-        began - HOUR < (one.ends_at or 0) <= began for one in site.components[change.component].outages
-    )
+def _length_to_tell(site: Site, change: ConditionChange) -> int | None:
+    """The length (ms) of the outage that the change ends. It is None if that outage closely followed another,
+    which pacing may have left untold: the last length alone would understate the downtime."""
+    if (length := outage_ms(site, change)) is None:
+        return None
+    began, outages = change.at - length, site.components[change.component].outages
+    return None if any(began - HOUR < (one.ends_at or 0) <= began for one in outages) else length
 
 
 def _components_changed(
@@ -109,7 +109,7 @@ def _components_changed(
             messages.ComponentChange(
                 name=_clip(site.components[one.component].name[language]),
                 at=format_instant(one.at),
-                lasted_ms=None if _ends_a_series(site, one) else outage_ms(site, one),
+                lasted_ms=_length_to_tell(site, one),
             )
             for one in in_order
         ),
