@@ -47,7 +47,7 @@ class HeardLocations:
         return {id: one for id, one in known if one.changes[0].received_at >= added or _time_of(one) >= added}
 
     def known_alerts(self, name: str) -> Mapping[str, MonitorReported]:
-        """Like `alerts`, but it copies nothing, so it may have those of an earlier location of this name."""
+        """A monitor's alerts by id, not copied. Some can belong to an earlier location of this name."""
         return self._alerts.get(name, {})
 
     def apply(self, event: LocationEvent) -> None:

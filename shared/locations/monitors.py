@@ -120,8 +120,8 @@ def has_expired(alert: MonitorReported, location: LocationConfigured, now: int) 
 
 
 def _repeats_every_ms(alert: MonitorReported, location: LocationConfigured) -> int:
-    """How often an outage must be repeated; 0 for never. One that fired again may be a stray copy, so it
-    always must be: by default once an hour, as in the setup texts of locations that name no interval."""
+    """How often an outage must be repeated; 0 for never. An alert that fired again may be a stray copy, so
+    it needs an hourly repeat even if the location names no interval. The setup texts of 0.4.0 send one."""
     return (location.repeats_every_s or 0) * SECOND or (HOUR if alert.changes[-1].since else 0)
 
 

@@ -42,7 +42,7 @@ _NOTE_AGENT_EVERY_MS = 30 * SECOND
 
 @dataclass(eq=False)
 class _Call:
-    """A monitor's call that waits to be stored. `refusal` says why it was not."""
+    """A monitor's call that waits to be stored. `refusal` is set if the call turns out to be invalid."""
 
     reports: Sequence[monitors.Report] | None
     refusal: InvalidRequest | None = None
@@ -133,7 +133,7 @@ class Intake:
         waiting[call] = None
         try:
             async with self._publishing():
-                # One by one, the last calls of a mass recovery would time out.
+                # All waiting calls are stored together: one by one, a mass recovery would time out.
                 if call in waiting:
                     await self._store_calls(location, calls := list(waiting))
                     for one in calls:

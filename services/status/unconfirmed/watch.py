@@ -184,7 +184,7 @@ class MonitorWatch:
         ]
 
     def _ask(self, monitor: str, targets: dict[str, int]) -> ConditionCase:
-        """The case of a monitor's open outages. Staff hear of it again each day, and when there are more."""
+        """The case of a monitor's open outages. Its stage rises each day, and when their number doubles."""
         stage = len(targets).bit_length() + max(self._clock() - min(targets.values()), 0) // DAY
         listed = ", ".join(sorted(targets)[:10])
         return ConditionCase(subject=monitor, value=len(targets), stage=stage, detail=listed)
