@@ -139,14 +139,19 @@ def test_a_shorter_outage_with_the_same_credit_is_shown_with_both_lengths(
     page: Page, grant_credit: GrantCredit, installation: dict[str, str], tmp_path: Path
 ) -> None:
     credit = grant_credit()
-    end = parse_instant(credit["period"]) + 30 * HOUR
-    shorter = corrected(end - 4 * HOUR, end, "up", at=end, target=credit["account"])
-    (tmp_path / "correction.jsonl").write_bytes(encode(shorter))
-    garant_in(installation)("publish", str(tmp_path / "correction.jsonl"))
+    start, account = parse_instant(credit["period"]), credit["account"]
+    end = start + 54 * HOUR
+    # In a closed month, an outage is credited before its last results are read. A third day makes the
+    # credit's last calculation the same on any date.
+    longer = corrected(start, end, "down", at=end, target=account)
+    shorter = corrected(end - 4 * HOUR, end, "up", at=end + HOUR, target=account)
+    (tmp_path / "corrections.jsonl").write_bytes(b"\n".join(map(encode, [longer, shorter])))
+    garant_in(installation)("publish", str(tmp_path / "corrections.jsonl"))
+    eventually(lambda: BILLING.get(f"/credits/{credit['credit']}")["granted"] != credit["granted"])
     eventually(lambda: "Changed since" in garant_in(installation)("explain", credit["credit"]))
     open_credit(page, credit)
-    expect(page.get_by_text("1 day 2 h", exact=True)).to_be_visible()
-    expect(page.get_by_text("Downtime was 1 day 6 h then.")).to_be_visible()
+    expect(page.get_by_text("2 days 2 h", exact=True)).to_be_visible()
+    expect(page.get_by_text("Downtime was 2 days 6 h then.")).to_be_visible()
     expect(page.get_by_text(VERIFIED)).to_be_visible()
 
 
