@@ -32,7 +32,7 @@ from services.sla.projections.measures.timeline import (
     record_state,
 )
 from services.status.site.model import FailureCause
-from shared.locations.monitors import find_lone_monitors
+from shared.locations.monitors import REPEATS_STOPPED, find_lone_monitors
 
 Causes = tuple[FailureCause, ...]
 EventOfOneTarget = (
@@ -71,7 +71,8 @@ class TargetHistory(Struct):
     when they were announced once more. `partition` is that of its last event. `imported` is history from a
     former monitor, which is in the timeline like corrections, but not shown as such. `last_failure` is the
     latest change to down, with the checks that failed. `monitors` has, by its instant, each change to down
-    that only monitors voted for, with their locations."""
+    that only monitors voted for, with their locations. `expired` has, in the same way, the outages that
+    became unmeasured because these monitors stopped repeating them."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -83,6 +84,7 @@ class TargetHistory(Struct):
     imported: list[DowntimeCorrected] = []
     last_failure: TargetStateChanged | None = None
     monitors: dict[int, tuple[str, ...]] = {}
+    expired: dict[int, tuple[str, ...]] = {}
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
@@ -130,8 +132,11 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
     history.monitors.pop(event.at, None)
     if event.state == "down" and (monitors := find_lone_monitors(event.because)):
         history.monitors[int(event.at)] = monitors
+    was_down = history.timeline.states[index - 1 : index] == ["down"]
+    if was_down and (stopped := {one.location for one in event.because if one.error == REPEATS_STOPPED}):
+        history.expired[ats[index - 1]] = tuple(sorted(stopped))
     # A change that takes an ending back repeats the state without its votes.
-    is_repeat = not event.because and history.timeline.states[index - 1 : index] == ["down"]
+    is_repeat = was_down and not event.because
     if event.state == "down" and not is_repeat and (history.last_failure or event).at <= event.at:
         history.last_failure = event
     return record_state(history.timeline, event.at, event.state)

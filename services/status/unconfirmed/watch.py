@@ -1,7 +1,8 @@
 """Notices outages that come to rest on monitors alone after they began, and outages whose report expires.
 
 The first happens when the agents die, or when they see the target up again but the monitor's call about that
-was lost, so that a tie keeps the target down. Only the latest results show either, so the database remembers.
+was lost, so that a tie keeps the target down. Only the latest results show that, so the database remembers.
+The same holds for an expiry, unless it leaves the target unmeasured: then the history shows it too.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_right
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from typing import Any
 
 from msgspec.structs import replace
@@ -18,7 +20,7 @@ from garant.client.conditions import ConditionCase
 from garant.events import TargetConfigured
 from garant.time import DAY, MINUTE, SECOND
 from services.sla.projections.measures.timeline import Timeline
-from services.status.history.projection import PageProjection
+from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.model import Month, Site
 from services.status.tables import expired_outages, lone_votes
 from services.status.targets.latest_results import LatestResults, Results
@@ -60,6 +62,13 @@ def _find_expired_votes(target: TargetConfigured, results: Results) -> dict[str,
     checks = [one.check for one in target.checks if one.required]
     votes = ((at, results.get((at, check))) for at in target.locations for check in checks)
     return {at: vote.slot for at, vote in votes if vote and vote.error == REPEATS_STOPPED}
+
+
+def _recorded_expiries(state: ProjectionState) -> Iterator[tuple[str, int, str]]:
+    """The expired outages that the history shows, including those from times when this service was off."""
+    for target, history in state.targets.items():
+        for down_at, monitors in history.expired.items():
+            yield from ((target, down_at, monitor) for monitor in monitors)
 
 
 def _last_outage(line: Timeline, until: int) -> int:
@@ -128,7 +137,8 @@ class MonitorWatch:
                 at = self._questions["outage_expired", monitor][target] = _last_outage(line, slot)
                 if at < slot:
                     expired.append({"target": target, "down_at": at, "monitor": monitor})
-        self._lone, self._expired = await asyncio.to_thread(self._remember, rows, expired)
+        self._lone, remembered = await asyncio.to_thread(self._remember, rows, expired)
+        self._expired = {*remembered, *_recorded_expiries(self._projection.state)}
         return self._find_spans()
 
     def _find_spans(self, now: int = 0) -> list[ReportedSpan]:

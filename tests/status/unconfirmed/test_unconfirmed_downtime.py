@@ -18,7 +18,7 @@ from services.status.unconfirmed.api import unconfirmed_routes
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import find_reported_spans, leave_out_corrected
 from services.status.unconfirmed.watch import MonitorWatch, judge_votes
-from shared.locations.monitors import REPEATS_STOPPED
+from shared.locations.monitors import NO_SIGN_OF_LIFE, REPEATS_STOPPED
 from shared.requests.status.locations import CreditTotal
 from shared.settings import KafkaSettings
 from tests.audit.test_other_terms import explain
@@ -329,6 +329,18 @@ async def test_staff_are_asked_about_a_trusted_monitors_outage_until_they_have_d
     assert await after_restart(29, "up") == ([("outages_unconfirmed", 0)], [(at(28), True)])
     page.record(corrected(at(27), at(28), "up"))
     assert await after_restart(30, "up") == ([], [])
+
+
+@pytest.mark.parametrize(("error", "spans"), [(REPEATS_STOPPED, [(at(1), at(5))]), (NO_SIGN_OF_LIFE, [])])
+async def test_an_expiry_is_found_in_the_history_when_its_votes_were_not_seen(engine, error, spans):
+    """The status service was stopped from before the expiry until after the monitor's next call."""
+    unknown = replace(gap(2), because=(replace(KUMA, error=error),))
+    page = page_of(trust("kuma"), down(1, KUMA), unknown, up(5), down(6, KUMA), up(7))
+    saved = SimpleNamespace(state=decode_snapshot(encode_snapshot(page.projection.state)))
+    watch = MonitorWatch(engine, saved, SimpleNamespace(of=lambda _: {}), lambda: at(8))
+    found = await watch.read_unconfirmed()
+    assert [(one.starts_at, one.ends_at) for one in found] == spans
+    assert all(map(watch.has_expired, found))
 
 
 async def test_after_a_restart_no_credit_is_cleared_before_the_latest_votes_are_read(engine):
