@@ -55,15 +55,18 @@ async def copy_snapshots(
     return tuple(snapshots)
 
 
-def read_open_outages(settings: KafkaSettings) -> Iterator[str]:
-    """Yields the monitors' alerts whose last change is to down, as JSON."""
-    with suppress(PermissionMissing):  # an installation without the receiver needs no access to its topic
+def read_open_outages(settings: KafkaSettings, report: Callable[[str], None]) -> Iterator[str]:
+    """Yields the monitors' alerts whose last change is to down, as JSON. Reports if it may not read them."""
+    try:
         latest = {record.key: record.value for record in read_topic(settings, PROBE_LOCATIONS)}
-        for value in filter(None, latest.values()):
-            with suppress(Undecodable):  # the receiver skips it too
-                event = decode_location_event(value)
-                if isinstance(event, MonitorReported) and event.changes[-1].state == "down":
-                    yield encode(event).decode()
+    except PermissionMissing as error:  # an installation without the receiver needs no access to its topic
+        report(f"If other monitors report to Garant, their open outages are left out. {error}")
+        return
+    for value in filter(None, latest.values()):
+        with suppress(Undecodable):  # the receiver skips it too
+            event = decode_location_event(value)
+            if isinstance(event, MonitorReported) and event.changes[-1].state == "down":
+                yield encode(event).decode()
 
 
 async def restore_snapshots(settings: KafkaSettings, storage: Storage, manifest: Manifest) -> None:

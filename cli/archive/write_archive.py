@@ -90,7 +90,7 @@ def write_archive(
     if unlisted:
         report(f"{storage.location}/{MANIFEST} is missing or damaged: the archive is written again")
     saved = asyncio.run(snapshots.copy_snapshots(settings, storage, now_ms, report))
-    outages = tuple(snapshots.read_open_outages(settings))
+    outages = tuple(snapshots.read_open_outages(settings, report))
     with open_reader(settings) as consumer:
         ranges = list(_ranges(settings, consumer))
     for at in ranges:  # before any file is replaced

@@ -1,7 +1,13 @@
 """A restore does not end the outages that monitors have reported."""
 
+from unittest.mock import Mock
+
+from click.testing import CliRunner
+
+from cli.main import app
 from garant.time import HOUR
 from shared.clock import wall_clock
+from shared.kafka.permissions import permission_missing
 from shared.locations.monitors import REPEATS_STOPPED, Report, add_report
 from tests.archive.test_archive import archive, garant, other  # noqa: F401 - fixtures
 from tests.locations.receiver import Receiver, location, target
@@ -27,3 +33,12 @@ def test_a_monitor_votes_after_a_restore_as_it_did_before(topics, other, garant,
         eventually(lambda: receiver.votes("kuma") == votes | {"over": ("up", None)})
     finally:
         receiver.kill()
+
+
+def test_a_backup_that_may_not_read_the_open_outages_says_so(topics, archive, monkeypatch, tmp_path):
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path / "home"))
+    refusal = permission_missing(topics, "read probe.locations")
+    monkeypatch.setattr("cli.archive.snapshots.read_topic", Mock(side_effect=refusal))
+    result = CliRunner().invoke(app, ["archive", "write", archive])
+    assert result.exit_code == 0
+    assert f"their open outages are left out. {refusal}" in result.stderr
