@@ -297,7 +297,7 @@ def test_two_calls_are_two_tickets_and_nothing_typed_is_lost(page: Page) -> None
     page.goto("/tickets/new?account=demo")
     page.get_by_label("Subject").fill(first)
     page.get_by_role("button", name="Change").click()
-    page.get_by_label("Customer").press_sequentially("anna")
+    page.get_by_role("searchbox", name="Customer").press_sequentially("anna")
     page.get_by_role("button", name="demo").click()
     expect(page.get_by_label("Subject")).to_have_value(first)
 
