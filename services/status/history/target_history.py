@@ -71,8 +71,8 @@ class TargetHistory(Struct):
     when they were announced once more. `partition` is that of its last event. `imported` is history from a
     former monitor, which is in the timeline like corrections, but not shown as such. `last_failure` is the
     latest change to down, with the checks that failed. `monitors` has, by its instant, each change to down
-    that only monitors voted for, with their locations. `expired` has, in the same way, the outages that
-    became unmeasured because these monitors stopped repeating them."""
+    that only monitors voted for, with their locations. `expired` maps the start of an outage to the monitors
+    that stopped repeating it, if that left the target unmeasured."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []

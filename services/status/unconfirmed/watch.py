@@ -2,7 +2,7 @@
 
 The first happens when the agents die, or when they see the target up again but the monitor's call about that
 was lost, so that a tie keeps the target down. Only the latest results show that, so the database remembers.
-The same holds for an expiry, unless it leaves the target unmeasured: then the history shows it too.
+The database also remembers expiries, because the history shows only those that left a target unmeasured.
 """
 
 from __future__ import annotations
