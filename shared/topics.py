@@ -72,7 +72,7 @@ PROBE_LOCATIONS = Topic(
 )
 UPTIME_CHANGES = Topic(
     "uptime.changes",
-    "Changes of targets' states, how far they were observed, maintenance, corrections and request counts.",
+    "Targets' states, how far they were observed, maintenance, corrections, exclusions and request counts.",
     "target",
     Spread.TARGETS,
     (
@@ -83,6 +83,8 @@ UPTIME_CHANGES = Topic(
         events.MaintenanceAnnounced,
         events.MaintenanceCancelled,
         events.RequestsCounted,
+        events.DowntimeExcluded,
+        events.ExclusionWithdrawn,
     ),
 )
 SUBSCRIPTION_EVENTS = Topic(

@@ -77,7 +77,7 @@ channels:
         bindingVersion: 0.5.0
   uptime.changes:
     address: uptime.changes
-    description: 'Changes of targets'' states, how far they were observed, maintenance, corrections and request
+    description: 'Targets'' states, how far they were observed, maintenance, corrections, exclusions and request
       counts. Key: target; one partition holds all of a target''s records (GARANT_KAFKA_TARGET_PARTITIONS). Kept
       for ever.'
     messages:
@@ -95,6 +95,10 @@ channels:
         $ref: '#/components/messages/MaintenanceCancelled'
       RequestsCounted:
         $ref: '#/components/messages/RequestsCounted'
+      DowntimeExcluded:
+        $ref: '#/components/messages/DowntimeExcluded'
+      ExclusionWithdrawn:
+        $ref: '#/components/messages/ExclusionWithdrawn'
     bindings:
       kafka:
         topic: uptime.changes
@@ -1367,6 +1371,40 @@ components:
             type: string
             description: the record's target
           bindingVersion: 0.5.0
+    DowntimeExcluded:
+      name: DowntimeExcluded
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.DowntimeExcluded
+      payload:
+        $ref: '#/components/schemas/DowntimeExcluded'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's target
+          bindingVersion: 0.5.0
+    ExclusionWithdrawn:
+      name: ExclusionWithdrawn
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ExclusionWithdrawn
+      payload:
+        $ref: '#/components/schemas/ExclusionWithdrawn'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's target
+          bindingVersion: 0.5.0
     SubscriptionStarted:
       name: SubscriptionStarted
       headers:
@@ -1654,6 +1692,8 @@ components:
               - garant.MaintenanceAnnounced
               - garant.MaintenanceCancelled
               - garant.RequestsCounted
+              - garant.DowntimeExcluded
+              - garant.ExclusionWithdrawn
               - garant.SubscriptionStarted
               - garant.SubscriptionStartedV2
               - garant.SubscriptionChanged
@@ -2527,7 +2567,9 @@ components:
       title: CreditApproved
       description: 'Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
         `amount` is the difference from the total that was approved before, and can be negative. A revision that
-        was on hold gets no event of its own, so the `revision` numbers can have gaps.'
+        was on hold gets no event of its own, so the `revision` numbers can have gaps. `decision` is set if a person''s
+        decision caused the event. The same `revision` can then appear again, and `amount` can be 0. A consumer
+        that follows `total` may ignore the field.'
       type: object
       properties:
         type:
@@ -2570,6 +2612,11 @@ components:
           type: string
           maxLength: 200
           minLength: 1
+        decision:
+          anyOf:
+          - $ref: '#/components/schemas/CreditDecision'
+          - type: 'null'
+          default: null
       required:
       - type
       - account
@@ -2581,6 +2628,37 @@ components:
       - currency
       - cause
       - period
+    CreditDecision:
+      title: CreditDecision
+      description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
+        `kind` is `decline`, `goodwill` or `claim`, and later releases may add kinds. `amount` is the part of the
+        credit that is declined, given or claimed from now on, so it is 0 if the decision was taken back.
+      type: object
+      properties:
+        kind:
+          type: string
+          maxLength: 200
+          minLength: 1
+        amount:
+          type: string
+          pattern: ^-?\d+\.\d{2}$
+          description: money, two decimals
+        reason:
+          type: string
+          maxLength: 1000
+        author:
+          type: string
+          maxLength: 1000
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+      required:
+      - kind
+      - amount
+      - reason
+      - author
+      - at
     CreditGranted:
       title: CreditGranted
       description: The SLA service has granted a new credit. This event is the credit's first revision.
@@ -2854,6 +2932,63 @@ components:
       - reason
       - author
       - at
+    DowntimeExcluded:
+      title: DowntimeExcluded
+      description: A person decides that the target's downtime from `starts_at` to `ends_at` does not count, for
+        the `subscriptions`, or for all if that field is missing. The measurement stays as it is. Customers read
+        `cause`, and only staff see `author`. A later event with the same `exclusion` and `target` replaces this
+        one.
+      type: object
+      properties:
+        type:
+          enum:
+          - DowntimeExcluded
+        exclusion:
+          type: string
+          maxLength: 200
+          minLength: 1
+        target:
+          type: string
+          maxLength: 200
+          minLength: 1
+        starts_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        ends_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        cause:
+          type: string
+          maxLength: 1000
+        author:
+          type: string
+          maxLength: 1000
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        subscriptions:
+          anyOf:
+          - type: array
+            items:
+              type: string
+              maxLength: 200
+              minLength: 1
+            maxItems: 10000
+            minItems: 1
+          - type: 'null'
+          default: null
+      required:
+      - type
+      - exclusion
+      - target
+      - starts_at
+      - ends_at
+      - cause
+      - author
+      - at
     ElapsedAllowances:
       title: ElapsedAllowances
       description: The time allowed for each severity, counted around the clock and not in support hours. For a
@@ -2957,6 +3092,35 @@ components:
           - exact
       required:
       - rule
+    ExclusionWithdrawn:
+      title: ExclusionWithdrawn
+      description: A person takes an exclusion back, so that all of its downtime counts again.
+      type: object
+      properties:
+        type:
+          enum:
+          - ExclusionWithdrawn
+        exclusion:
+          type: string
+          maxLength: 200
+          minLength: 1
+        target:
+          type: string
+          maxLength: 200
+          minLength: 1
+        author:
+          type: string
+          maxLength: 1000
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+      required:
+      - type
+      - exclusion
+      - target
+      - author
+      - at
     FirstResponseSent:
       title: FirstResponseSent
       type: object
@@ -3102,6 +3266,8 @@ components:
           - $ref: '#/components/schemas/MaintenanceAnnounced'
           - $ref: '#/components/schemas/MaintenanceCancelled'
           - $ref: '#/components/schemas/RequestsCounted'
+          - $ref: '#/components/schemas/DowntimeExcluded'
+          - $ref: '#/components/schemas/ExclusionWithdrawn'
           - $ref: '#/components/schemas/SubscriptionStarted'
           - $ref: '#/components/schemas/SubscriptionStartedV2'
           - $ref: '#/components/schemas/SubscriptionChanged'

@@ -9,6 +9,7 @@ what a field means, add an event with a new name. No event holds personal data.
 from garant.events.billing import (
     BillingEvent as BillingEvent,
     CreditApproved as CreditApproved,
+    CreditDecision as CreditDecision,
     CreditSettled as CreditSettled,
 )
 from garant.events.fields import (
@@ -37,6 +38,8 @@ from garant.events.locations import (
 )
 from garant.events.operations import (
     DowntimeCorrected as DowntimeCorrected,
+    DowntimeExcluded as DowntimeExcluded,
+    ExclusionWithdrawn as ExclusionWithdrawn,
     ImportBatch as ImportBatch,
     MaintenanceAnnounced as MaintenanceAnnounced,
     MaintenanceCancelled as MaintenanceCancelled,

@@ -7,15 +7,33 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-from garant.events.fields import CreditCause, CreditId, Currency, Id, Int32
+from garant.events.fields import CreditCause, CreditId, Currency, Id, Int32, Text
 from garant.money import Amount
+from garant.time import Instant
 
 
-class CreditApproved(Struct, frozen=True, tag=True, tag_field="type"):
+class CreditDecision(Struct, frozen=True):
+    """What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
+
+    `kind` is `decline`, `goodwill` or `claim`, and later releases may add kinds. `amount` is the part of the
+    credit that is declined, given or claimed from now on, so it is 0 if the decision was taken back.
+    """
+
+    kind: Id
+    amount: Amount
+    reason: Text
+    author: Text
+    at: Instant
+
+
+class CreditApproved(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """Invoices may now deduct this credit up to `total`: it waits for no claim and is not on hold.
 
     `amount` is the difference from the total that was approved before, and can be negative. A revision that
     was on hold gets no event of its own, so the `revision` numbers can have gaps.
+
+    `decision` is set if a person's decision caused the event. The same `revision` can then appear again, and
+    `amount` can be 0. A consumer that follows `total` may ignore the field.
     """
 
     account: Id
@@ -27,6 +45,7 @@ class CreditApproved(Struct, frozen=True, tag=True, tag_field="type"):
     currency: Currency
     cause: CreditCause
     period: Id
+    decision: CreditDecision | None = None
 
 
 SettledBy = Literal["invoice", "void", "credit-note", "other-system", "hand"]

@@ -8,7 +8,13 @@ from typing import Annotated, Any
 from msgspec import Meta, Raw, Struct
 
 from garant.events.fields import Int32, Offset
-from garant.events.operations import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled
+from garant.events.operations import (
+    DowntimeCorrected,
+    DowntimeExcluded,
+    ExclusionWithdrawn,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
+)
 from garant.events.probe import (
     ProbeEvent,
     RequestsCounted,
@@ -38,6 +44,8 @@ TargetEvent = (
     | MaintenanceAnnounced
     | MaintenanceCancelled
     | RequestsCounted
+    | DowntimeExcluded
+    | ExclusionWithdrawn
 )
 Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | AnyTermsPublished | ClockAdvanced
 """Any event that the journal can hold. The events that the SLA service emits have the type `EmittedEvent`

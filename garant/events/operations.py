@@ -1,4 +1,4 @@
-"""The events that operators publish about a target: maintenance, and corrections of its downtime."""
+"""The events that operators publish about a target: maintenance, corrections and exclusions."""
 
 from __future__ import annotations
 
@@ -53,3 +53,30 @@ class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_f
     at: Instant
     imported: bool = False
     batch: ImportBatch | None = None
+
+
+class DowntimeExcluded(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+    """A person decides that the target's downtime from `starts_at` to `ends_at` does not count, for the
+    `subscriptions`, or for all if that field is missing. The measurement stays as it is.
+
+    Customers read `cause`, and only staff see `author`. A later event with the same `exclusion` and `target`
+    replaces this one.
+    """
+
+    exclusion: Id
+    target: Id
+    starts_at: Instant
+    ends_at: Instant
+    cause: Text
+    author: Text
+    at: Instant
+    subscriptions: Annotated[tuple[Id, ...], Meta(min_length=1, max_length=10_000)] | None = None
+
+
+class ExclusionWithdrawn(Struct, frozen=True, tag=True, tag_field="type"):
+    """A person takes an exclusion back, so that all of its downtime counts again."""
+
+    exclusion: Id
+    target: Id
+    author: Text
+    at: Instant

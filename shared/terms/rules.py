@@ -64,12 +64,13 @@ def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
 
 
 def excluded_is_up(uptime: UptimeTerms | None) -> bool:
-    """Whether excluded maintenance is measured time, in which the service was up."""
-    return uptime is not None and uptime.maintenance.counts_as_up
+    """Whether excluded time is measured time, in which the service was up. It is, unless the terms subtract
+    excluded maintenance. Under terms that exclude no maintenance, only an exclusion gives excluded time."""
+    return uptime is not None and (uptime.maintenance.counts_as_up or not uptime.maintenance.excluded)
 
 
 def left_out_ms(excluded_ms: int, uptime: UptimeTerms | None) -> int:
-    """How much of the excluded maintenance is left out of the measured time: none where it counts as up."""
+    """How much of the excluded time is left out of the measured time: none where it counts as up."""
     return 0 if excluded_is_up(uptime) else excluded_ms
 
 

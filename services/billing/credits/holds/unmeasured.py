@@ -48,7 +48,7 @@ def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersio
     if basis is None or dates is None:
         return False
     if period is not None:
-        is_up = any(excluded_is_up(one.uptime) for one in named)
+        is_up = bool(named) and excluded_is_up(named[-1].uptime)
         measured_ms = period.measured_ms + (period.excluded_ms if is_up else 0)
         # Figures that do not earn the credit belong to an earlier or a later revision.
         if basis.is_earned_by(period.down_ms, measured_ms):

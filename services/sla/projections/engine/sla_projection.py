@@ -28,6 +28,7 @@ from services.sla.projections.engine.tickets import Tickets
 from services.sla.projections.engine.timers import DEADLINE, QUOTA, RESOLUTION, UPTIME, Timers
 from services.sla.projections.measures import subscriptions, timeline
 from services.sla.projections.measures.availability import SubscriptionView, TermsUse
+from services.sla.projections.measures.exclusions import ExclusionEvent, check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count, check_count
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline
@@ -89,6 +90,8 @@ class SlaProjection:
             events.DowntimeCorrected: self._downtime_corrected,
             events.MaintenanceAnnounced: self._maintenance_announced,
             events.MaintenanceCancelled: self._maintenance_cancelled,
+            events.DowntimeExcluded: self._exclusion_changed,
+            events.ExclusionWithdrawn: self._exclusion_changed,
             events.RequestsCounted: self._requests_counted,
             events.SubscriptionStarted: self._subscription_started,
             events.SubscriptionStartedV2: self._subscription_started,
@@ -271,6 +274,12 @@ class SlaProjection:
                 f"maintenance {event.maintenance} of target {event.target} was never announced"
             ) from None
         return self._timeline_changed(event.target, target, since)
+
+    def _exclusion_changed(self, event: ExclusionEvent) -> Sequence[EmittedEvent]:
+        target = self._timeline(event.target)
+        if reason := check_exclusion(target, event):
+            raise InvalidEvent(reason)
+        return self._timeline_changed(event.target, target, record_exclusion(target, event))
 
     def _requests_counted(self, event: events.RequestsCounted) -> Sequence[EmittedEvent]:
         if reason := check_count(event):

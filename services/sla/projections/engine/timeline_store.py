@@ -106,7 +106,9 @@ class TimelineStore(Mapping[str, Timeline]):
     def __setitem__(self, target: str, timeline: Timeline) -> None:
         name = target if target in self._timelines else sys.intern(target)
         short = len(timeline.changed_at) <= MAX_PACKED
-        plain = short and not timeline.corrections and not timeline.maintenance and not timeline.counts
+        plain = short and not (
+            timeline.corrections or timeline.maintenance or timeline.counts or timeline.exclusions
+        )
         self._timelines[name] = _encoder.encode(timeline) if plain else timeline
         self.separate(name)
         self._observed[name] = _Observation(timeline.through)

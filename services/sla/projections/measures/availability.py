@@ -1,7 +1,7 @@
 """Computes whether a subscription was up, down, excluded or unmeasured at each instant.
 
-A subscription is down while any of its targets is down outside of excluded maintenance. Monthly uptime and
-outages are both computed from this availability.
+A subscription is down while any of its targets is down outside of excluded maintenance and exclusions.
+Monthly uptime and outages are both computed from this availability.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from msgspec import Struct
 from garant.choices import PeriodLength
 from garant.terms import Week
 from garant.time import DAY, HOUR
+from services.sla.projections.measures.exclusions import excuse_downtime, excused_time
 from services.sla.projections.measures.failed_requests import apply_counts, counts_between
 from services.sla.projections.measures.maintenance import (
     ExcludedSpans,
@@ -62,11 +63,16 @@ class Availability(IntEnum):
     """Downtime that was calculated from failed requests: 10 % failures in five minutes give 30 seconds. This
     downtime lowers the uptime, but is never part of an outage."""
     EXCLUDED_FAILING = 9
+    EXCUSED_DOWN = 10
+    """A target was down under an exclusion. This is like EXCLUDED_DOWN, but no limit applies to it."""
+    EXCUSED_FAILING = 11
 
 
 UNMEASURED_STATES = (Availability.UNMEASURED, Availability.NO_DATA, Availability.NO_DATA_SINCE_DOWN)
 DOWN_STATES = (Availability.DOWN, Availability.FAILING)
-EXCLUDED_STATES = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN, Availability.EXCLUDED_FAILING)
+MAINTENANCE_STATES = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN, Availability.EXCLUDED_FAILING)
+EXCUSED_STATES = (Availability.EXCUSED_DOWN, Availability.EXCUSED_FAILING)
+EXCLUDED_STATES = (*MAINTENANCE_STATES, *EXCUSED_STATES)
 _BEYOND_LIMIT = {
     Availability.EXCLUDED_DOWN: Availability.DOWN,
     Availability.EXCLUDED_FAILING: Availability.FAILING,
@@ -85,6 +91,8 @@ _AVAILABILITY_OF = {
     TimelineState.NO_DATA_SINCE_DOWN: Availability.NO_DATA_SINCE_DOWN,
     TimelineState.DOWN: Availability.DOWN,
     TimelineState.FAILING: Availability.FAILING,
+    TimelineState.EXCUSED_DOWN: Availability.EXCUSED_DOWN,
+    TimelineState.EXCUSED_FAILING: Availability.EXCUSED_FAILING,
 }
 
 
@@ -138,10 +146,26 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def coverage(self) -> Hashable:
-        """A key that is equal for subscriptions with the same service window, targets and plans."""
+        """A key that is equal for subscriptions with the same window, targets, plans and exclusions."""
         subscription, targets = self.subscription, self.subscription.targets
         plans = subscription.plans and self._plans
-        return (subscription.starts_on, subscription.ends_on, plans, *targets.days, *targets.values)
+        window = subscription.starts_on, subscription.ends_on
+        return (*window, plans, self.own_exclusions, *targets.days, *targets.values)
+
+    @property
+    def own_exclusions(self) -> tuple[tuple[str, str], ...]:
+        """The target and id of each exclusion that applies because it names this subscription. Subscriptions
+        that differ in these must not share results."""
+        key = "exclusions", *self.subscription.targets.values
+        if (limited := self.cache.get(key)) is None:
+            self.cache[key] = limited = [
+                ((target, id), one)
+                for target in all_targets(self.subscription)
+                for id, one in self.timeline(target).exclusions.items()
+                if one.subscriptions
+            ]
+        name = self.subscription.subscription
+        return tuple(id for id, one in limited if one.applies_to(name)) if limited else ()
 
     @property
     def _plans(self) -> Hashable:
@@ -163,7 +187,7 @@ class SubscriptionView(Struct, frozen=True):
         for length in ("month", *self.uses.longer_periods):
             version = self.terms_on(self.first_day(calendar.period_containing(day, length).first))
             terms += version.number, version.plan
-        return (start, end, terms, self._plans, *target_periods(self, start, end))
+        return (start, end, terms, self._plans, self.own_exclusions, *target_periods(self, start, end))
 
     def timeline(self, target: str) -> Timeline:
         """Returns the target's timeline, which is empty for an unknown target. Callers must not change it."""
@@ -327,7 +351,7 @@ def availability_outside_maintenance(
     exclude as maintenance.
 
     That time is every announced maintenance, and the weekly maintenance windows of every version of the
-    terms. Request counts and the subscription's service window are ignored.
+    terms. Request counts, exclusions and the subscription's service window are ignored.
     """
     timelines = [view.timeline(name) for name in names]
     states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
@@ -356,11 +380,15 @@ def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[
     if uses.windows:
         standing = standing_time(since, until, zone, view.terms_of)
         excluded = [merge_overlaps(own + standing) for own in excluded]
-    if not has_counts:
-        return _combine_targets(start, end, states, excluded)
-    counts = [counts_between(timeline, since, until, zone, view.terms_of) for timeline in timelines]
-    spans = _combine_targets(since, until, apply_counts(states, counts, excluded), excluded)
-    return clip_states(spans, start, end)
+    subscription = view.subscription.subscription
+    excused = [excused_time(one, subscription, since, until) if one.exclusions else [] for one in timelines]
+    if has_counts:
+        counts = [counts_between(timeline, since, until, zone, view.terms_of) for timeline in timelines]
+        states = apply_counts(states, counts, excluded + excused)
+    if any(excused):
+        states = list(map(excuse_downtime, states, excused))
+    spans = _combine_targets(since, until, states, excluded)
+    return clip_states(spans, start, end) if has_counts else spans
 
 
 def _combine_targets(
@@ -384,7 +412,7 @@ def _availability_at(
     """Combines the targets' states at `instant` into the state of the subscription.
 
     The subscription is down if any target is down outside of maintenance. Otherwise it is excluded if any
-    target is in maintenance, otherwise unmeasured if any target is unmeasured, and otherwise up.
+    target is in maintenance or excused, otherwise unmeasured if any target is unmeasured, and otherwise up.
     """
     by_target = tuple([spans[bisect_right(spans, (instant, NEVER + 1)) - 1][2] for spans in states])
     return _combine_states(by_target, tuple([bool(spans) and _covers(spans, instant) for spans in excluded]))
@@ -399,8 +427,14 @@ def _combine_states(by_target: tuple[TimelineState, ...], in_maintenance: tuple[
         return Availability.FAILING
     if TimelineState.DOWN in by_target:
         return Availability.EXCLUDED_DOWN
+    if TimelineState.EXCUSED_DOWN in by_target:
+        return Availability.EXCUSED_DOWN
+    if TimelineState.FAILING in by_target:
+        return Availability.EXCLUDED_FAILING
+    if TimelineState.EXCUSED_FAILING in by_target:
+        return Availability.EXCUSED_FAILING
     if any(in_maintenance):
-        return Availability.EXCLUDED_FAILING if TimelineState.FAILING in by_target else Availability.EXCLUDED
+        return Availability.EXCLUDED
     if TimelineState.NO_DATA_SINCE_DOWN in by_target:
         return Availability.NO_DATA_SINCE_DOWN
     if len(set(by_target)) == 1:

@@ -90,10 +90,10 @@ def counts_between(
 def apply_counts(
     states: list[list[TimelineSpan]], counts: list[list[Count]], excluded: list[ExcludedSpans]
 ) -> list[list[TimelineSpan]]:
-    """Replaces the probes' results with the request counts, wherever requests were counted. Each argument and
-    the result have one list for each target.
+    """Replaces the probes' results with the request counts, wherever requests were counted. `states`,
+    `counts` and the result have one list for each target.
 
-    A counted interval is split wherever the state, count or maintenance of any target changes. Each piece
+    A counted interval is split wherever the state, count or excluded time of any target changes. Each piece
     becomes a FAILING span for the share of failed requests, followed by an UP span.
     """
     edges = {edge for spans in excluded for span in spans for edge in span}

@@ -37,6 +37,9 @@ class TimelineState(IntEnum):
     DOWN = 4
     FAILING = 5
     """Downtime that represents the failed requests of a counted interval."""
+    EXCUSED_DOWN = 6
+    EXCUSED_FAILING = 7
+    """Downtime under an exclusion. `spans_between` returns the measurement, and never these two states."""
 
 
 TimelineSpan = tuple[int, int, TimelineState]
@@ -72,6 +75,28 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
     cancelled_at: int | None = None
 
 
+class Exclusion(Struct, frozen=True, array_like=True, gc=False):
+    """A decision, made at `at` (ms), that the target's downtime in an interval does not count."""
+
+    starts_at: int
+    ends_at: int
+    cause: str
+    author: str
+    at: int
+    subscriptions: tuple[str, ...] | None = None
+    """The sorted ids of the subscriptions for which the downtime does not count; None means all."""
+    withdrawn_at: int | None = None
+    withdrawn_by: str | None = None
+
+    def concerns(self, subscription: str) -> bool:
+        """Whether the exclusion was made for the subscription, even if it has since been withdrawn."""
+        only = self.subscriptions
+        return only is None or only[bisect_right(only, subscription) - 1] == subscription
+
+    def applies_to(self, subscription: str) -> bool:
+        return self.withdrawn_at is None and self.concerns(subscription)
+
+
 class Count(Struct, frozen=True, array_like=True, gc=False):
     """The number of total and failed requests in an interval.
 
@@ -103,6 +128,8 @@ class Timeline(Struct, array_like=True, gc=False):
     """The earliest `starts_at` of any correction (ms); None if there are no corrections."""
     counts: list[Count] = []
     """The target's request counts, in order of time and without overlaps."""
+    exclusions: dict[str, Exclusion] = {}
+    """The target's exclusions by id, including those that were withdrawn."""
 
     @property
     def observed_until(self) -> int:

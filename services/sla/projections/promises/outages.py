@@ -1,7 +1,7 @@
 """Finds outages, determines how much of each outage counts, and computes the credits for long outages.
 
-An outage is a stretch of downtime. It continues through excluded maintenance if the target stays down, but
-the time in maintenance does not count as downtime.
+An outage is a stretch of downtime. It continues through excluded maintenance and exclusions if the target
+stays down, but that time does not count as downtime.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Outage(Struct, frozen=True):
 
 
 _INCONCLUSIVE_STATES = (Availability.NO_DATA_SINCE_DOWN, *EXCLUDED_STATES)
-_CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, *DOWN_STATES)
+_CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, Availability.EXCUSED_FAILING, *DOWN_STATES)
 
 
 def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
@@ -62,7 +62,7 @@ def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
         if state is Availability.DOWN:
             down_spans.append((start, end))
             following = index + 1
-        elif down_spans and state is not Availability.EXCLUDED_DOWN:
+        elif down_spans and state not in (Availability.EXCLUDED_DOWN, Availability.EXCUSED_DOWN):
             outages.append(Outage(down_spans, window_is_over or _has_ended(spans[following:])))
             down_spans = []
     if down_spans:
