@@ -156,6 +156,8 @@ def _compare_approvals(
         entry = revisions.get(event.revision)
         if entry is None or (entry.account, entry.currency) != (event.account, event.currency):
             detail = "the ledger has no such revision"
+        elif event.decision and not event.amount and event.total == approved:
+            continue  # the event only records a decision
         elif entry.needs_claim and balances[0].was_automatic and event.amount < 0 <= approved == event.total:
             continue  # the approval was withdrawn, because the credit needed a claim again
         elif not entry.total == event.total == approved:
@@ -172,7 +174,7 @@ def _compare_approvals(
         yield _of_outbox("unbooked-billing-event", number, _describe_event(event), detail)
     for balance in (one for one in balances if not one.is_unclaimed):
         last = revisions[max(balance.revisions)]
-        is_approved = any(one.revision >= max(balance.revisions) for one in events.values())
+        is_approved = any(one.amount and one.revision >= max(balance.revisions) for one in events.values())
         if not (is_approved or balance.needs_release or balance.incomplete or approved == balance.granted):
             about = f"credit {last.credit}, revision {last.revision}"
             detail = f"{format_amount(approved)} of {format_amount(balance.granted)} is approved"

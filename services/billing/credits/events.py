@@ -14,7 +14,7 @@ from typing import Any
 
 from sqlalchemy import Connection, insert, select
 
-from garant.events import CreditApproved, CreditSettled
+from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.money import Amount
@@ -25,7 +25,7 @@ from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 
 
-def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
+def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock, decision: CreditDecision | None = None) -> None:
     """Publishes `CreditApproved` if the credit's deductible amount has changed. The caller must hold the lock
     of the subscription.
 
@@ -37,25 +37,29 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 
     After a database restore, billing books some revisions a second time. Nothing is published for a revision
     that was approved before the restore.
+
+    A `decision` is always published, if need be with the amount 0 and the unchanged total, so that a restore
+    can book it again. An event with the amount 0 approves nothing and queues no email.
     """
-    publish_all_approved(connection, [balance], clock)
+    publish_all_approved(connection, [balance], clock, decision)
 
 
-def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
+def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock, decision: CreditDecision | None = None) -> None:
     """Does the work of `publish_approved` for each of `balances`, in order. A credit may appear in `balances`
     several times."""
-    queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
-    complete = (one for one in balances if not (one.incomplete or one.is_declined))
-    deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
-    if not deductible:
+    if decision is None:
+        queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
+        balances = [one for one in balances if _may_be_approved(one)]
+    if not balances:
         return
-    approved, events = _read_approved(connection, {one.subscription for one in deductible}), []
-    for balance in deductible:
+    approved, events = _read_approved(connection, {one.subscription for one in balances}), []
+    for balance in balances:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
-        before = sum(one.amount for one in earlier)
-        is_waiting = balance.is_unclaimed or balance.held
-        total = min(before, balance.granted - balance.claimable) if is_waiting else balance.granted
-        if total != before and all(one.revision <= revision for one in earlier):
+        total = before = sum(one.amount for one in earlier)
+        if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
+            is_waiting = balance.is_unclaimed or balance.held
+            total = min(before, balance.granted - balance.claimable) if is_waiting else balance.granted
+        if total != before or decision:
             event = CreditApproved(
                 account=balance.account,
                 subscription=balance.subscription,
@@ -66,11 +70,17 @@ def publish_all_approved(connection: Connection, balances: Sequence[CreditBalanc
                 currency=balance.currency,
                 cause=balance.cause,  # type: ignore[arg-type]
                 period=balance.period,
+                decision=decision,
             )
             earlier.append(event)
             events.append((event, {"subscription": event.subscription}))
     CREDIT_OUTBOX.add_all(connection, events, clock)
-    queue_credits(connection, [event for event, _ in events], (), clock)
+    queue_credits(connection, [event for event, _ in events if event.amount], (), clock)
+
+
+def _may_be_approved(balance: CreditBalance) -> bool:
+    has_always_waited = balance.is_unclaimed and not balance.was_automatic
+    return not (balance.incomplete or balance.is_declined or has_always_waited)
 
 
 def _read_approved(

@@ -78,7 +78,8 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
                 is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
-            _claim(connection, event, row.recorded_at)
+            if event.amount:  # otherwise the event only records a decision
+                _claim(connection, event, row.recorded_at)
         else:
             _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
         connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
