@@ -25,7 +25,9 @@ from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 
 
-def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock, decision: CreditDecision | None = None) -> None:
+def publish_approved(
+    connection: Connection, balance: CreditBalance, clock: Clock, decision: CreditDecision | None = None
+) -> None:
     """Publishes `CreditApproved` if the credit's deductible amount has changed. The caller must hold the lock
     of the subscription.
 
@@ -44,7 +46,12 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
     publish_all_approved(connection, [balance], clock, decision)
 
 
-def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock, decision: CreditDecision | None = None) -> None:
+def publish_all_approved(
+    connection: Connection,
+    balances: Sequence[CreditBalance],
+    clock: Clock,
+    decision: CreditDecision | None = None,
+) -> None:
     """Does the work of `publish_approved` for each of `balances`, in order. A credit may appear in `balances`
     several times."""
     if decision is None:
