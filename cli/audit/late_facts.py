@@ -25,7 +25,7 @@ def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None =
     by_event: dict[object, list[LateFact]] = {}
     for fact in facts:
         key = fact.recorded_at // SECOND, fact.kind, fact.stated_at, fact.targets, fact.authors, fact.reasons
-        by_event.setdefault(key, []).append(fact)
+        by_event.setdefault((key, fact.detail, fact.cause), []).append(fact)
     shown = list(by_event.values())[-(most or 0) :]
     lines = (
         [f"({len(by_event) - len(shown):,} earlier ones are left out)"] if len(shown) < len(by_event) else []

@@ -77,7 +77,14 @@ class LateFact:
     - `unanswered`: a ticket was closed without a response.
     - `work`: work on a ticket was logged or corrected.
     - `extension`: a subscription's end was moved to a later date, or its cancellation was withdrawn.
+    - `exclusion`, `exclusion_withdrawn`: downtime was excluded, or counts again. `kind` is `correction`.
     """
+    cause: str = ""
+    """Why the downtime was excluded. Unlike `reasons`, this text is meant for the customer."""
+
+    @property
+    def is_exclusion(self) -> bool:
+        return self.detail in ("exclusion", "exclusion_withdrawn")
 
 
 def for_customer(fact: LateFact) -> LateFact:

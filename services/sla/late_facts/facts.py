@@ -145,7 +145,7 @@ class Facts(Struct):
         return self._probed.get(target, -NEVER)
 
     def of_target(self, target: str) -> list[Fact]:
-        """Its states, counts, corrections and maintenance in order; then an observation past the probes'."""
+        """The target's events in order; then an observation that reaches past the probes' own."""
         facts = [one for one in self._read(f"target/{target}") if not _is_rejected(one.event)]
         watch = ProbeWatch()
         for fact in facts:
@@ -169,7 +169,7 @@ class Facts(Struct):
 
 def _is_rejected(event: events.Event) -> bool:
     """Whether the projection rejects a target's event, which must then be no part of a late fact."""
-    if isinstance(event, events.DowntimeCorrected | events.MaintenanceAnnounced):
+    if isinstance(event, events.DowntimeCorrected | events.DowntimeExcluded | events.MaintenanceAnnounced):
         return event.ends_at < event.starts_at
     return isinstance(event, events.RequestsCounted) and check_count(event) is not None
 

@@ -19,7 +19,13 @@ from services.sla.late_facts.facts import Fact, Facts
 from services.sla.late_facts.outcomes import Fields, Outcome, find_changes, month_outcomes, quota_fields
 from services.sla.late_facts.rebuild import rebuild_subscription
 from services.sla.late_facts.rule import Step, find_candidates, group_steps, offsets_of
-from services.sla.late_facts.service_times import Times, cut_to_times, extend_times, hide_other_times
+from services.sla.late_facts.service_times import (
+    Times,
+    cut_to_times,
+    extend_times,
+    hide_other_times,
+    sift_exclusions,
+)
 from services.sla.late_facts.shared_facts import SharedFacts
 from services.sla.late_facts.tickets import TicketFacts
 from services.sla.projections.engine.history import History
@@ -116,9 +122,8 @@ class _Finder:
         and repeated misses tie it to other credits."""
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
-        of_targets = [
-            one for name in sorted(times) for one in cut_to_times(shared.candidates_of(name), times[name])
-        ]
+        cut = {name: [*cut_to_times(shared.candidates_of(name), times[name])] for name in sorted(times)}
+        of_targets = [one for name in cut for one in sift_exclusions(cut[name], times[name], true)]
         tickets = {one.opened.ticket: one for one in self._tickets if one.can_change_months()}
         of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())
@@ -224,4 +229,5 @@ def _late_fact(
         resolution_missed_after=new.is_resolution_missed,
         changes=changes,
         detail=step[0].detail,
+        cause=step[0].cause,
     )

@@ -1,7 +1,7 @@
 """Rebuilds timelines, subscriptions and terms from their facts, with some facts withheld.
 
-A withheld fact counts only from when it was recorded; an uptime that is not the probes' own does not count at
-all. With nothing withheld, the result is the projection's: events that it rejects are skipped here, too.
+A withheld fact counts only from when it was recorded; an exclusion, or an uptime that is not the probes' own,
+not at all. With nothing withheld, the result is the projection's: events that it rejects are skipped, too.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from garant.money import Amount
 from garant.time import Instant
 from services.sla.late_facts.facts import Fact
 from services.sla.projections.measures import timeline
+from services.sla.projections.measures.exclusions import check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count
 from services.sla.projections.measures.subscriptions import (
     SubscriptionHistory,
@@ -51,6 +52,9 @@ def rebuild_timeline(
                 timeline.add_correction(target, event)
             case events.RequestsCounted() if counts:
                 add_count(target, event)
+            case events.DowntimeExcluded() | events.ExclusionWithdrawn() if counts:
+                if not check_exclusion(target, event):
+                    record_exclusion(target, event)
             case events.MaintenanceAnnounced():
                 if counts:
                     timeline.announce_maintenance(target, event)

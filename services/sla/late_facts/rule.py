@@ -1,9 +1,9 @@
 """The one rule for late facts.
 
 An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
-it states, or states an uptime that is not the probes' own. Three timely events are treated alike, because the
-vendor alone can undo a promise with them: a count of requests that overrules measured downtime, the
-lowering of a severity, and the closing of an unanswered ticket.
+it states, or states an uptime that is not the probes' own. Some timely events are treated alike, because the
+vendor alone can undo a promise with them: an exclusion, a count of requests that overrules measured downtime,
+the lowering of a severity, and the closing of an unanswered ticket.
 
 Events that are late if they change anything are *candidates*. History is computed as if none of them reached
 back before it was recorded, and again with one more each time. So an effect that shows only when the month
@@ -51,6 +51,9 @@ class Candidate(NamedTuple):
     """As in `LateFact`."""
     is_outside: bool = False
     """Whether it is an observation, or a state from before or after the subscription had the target."""
+    cause: str = ""
+    not_before: int = 0
+    """If this offset is higher than the candidate's own, the candidate is judged as if it had it."""
 
     @property
     def delay_ms(self) -> int:
@@ -156,6 +159,8 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
             return _TICKET_KINDS.get(type(event), "change"), event.at
         case events.DowntimeCorrected():
             return "import" if event.imported else "correction", event.starts_at
+        case events.DowntimeExcluded() | events.ExclusionWithdrawn():
+            return "correction", event.at  # `sift_exclusions` adds what it means for a subscription
         case events.MaintenanceAnnounced():
             return "maintenance", min(event.announced_at, event.starts_at)
         case events.MaintenanceCancelled():
@@ -188,7 +193,7 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
     latest: dict[object, tuple[Step, dict[str | None, list[DownSpan]]]] = {}
     reports: Step = []
     last_states: dict[str | None, int] = {}
-    for one in sorted(candidates, key=lambda one: one.fact.offset):
+    for one in sorted(candidates, key=lambda one: (max(one.fact.offset, one.not_before), one.fact.offset)):
         target = getattr(one.fact.event, "target", None) or getattr(one.fact.event, "ticket", None)
         if one.kind == "state":
             last = last_states.get(target, -1)
@@ -223,4 +228,6 @@ def _goes_back(one: Candidate, stated: list[DownSpan]) -> bool:
             return bool(_overlaps(stated, event.since, event.until))
         case events.DowntimeCorrected(imported=True, state="down"):
             return False
+        case events.DowntimeExcluded() | events.ExclusionWithdrawn():
+            return True  # each is shown with its own cause
     return bool(stated) and one.stated_at <= stated[0][0]

@@ -10,6 +10,7 @@ from garant.time import Instant
 from services.sla.late_facts.rule import Candidate
 from services.sla.projections.measures.availability import SubscriptionView, target_periods
 from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, is_active
 from services.sla.projections.measures.timeline import NEVER
@@ -82,3 +83,37 @@ def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) 
                 yield one._replace(is_outside=True)
             case _:
                 yield one
+
+
+def sift_exclusions(
+    candidates: list[Candidate], spans: list[tuple[int, int]], subscription: SubscriptionHistory
+) -> Iterator[Candidate]:
+    """Yields a target's candidates, with its exclusions as one subscription sees them: without those made for
+    others, and as withdrawn where an event replaces its own exclusion by somebody else's."""
+    own: dict[str, Candidate] = {}
+    for one in candidates:
+        if not isinstance(event := one.fact.event, ExclusionEvent):
+            yield one
+        elif (
+            isinstance(event, events.DowntimeExcluded)
+            and (not event.subscriptions or subscription.subscription in event.subscriptions)
+            and (inside := clip(spans, event.starts_at, event.ends_at))
+        ):
+            # Downtime that is entered afterwards is judged first, or neither of the two would show an effect.
+            after = (other.fact.offset + 1 for other in candidates if _adds_downtime(other, inside))
+            place = max([own.get(event.exclusion, one).not_before, *after])
+            own[event.exclusion] = one._replace(
+                stated_at=inside[0][0], detail="exclusion", cause=event.cause, not_before=place
+            )
+            yield own[event.exclusion]
+        elif event.exclusion in own:
+            yield own[event.exclusion]._replace(fact=one.fact, detail="exclusion_withdrawn")
+
+
+def _adds_downtime(one: Candidate, spans: list[tuple[int, int]]) -> bool:
+    match one.fact.event:
+        case events.DowntimeCorrected(state="down", ends_at=end) | events.RequestsCounted(until=end):
+            return bool(clip(spans, one.stated_at, end))
+        case events.TargetStateChanged(state="down"):
+            return one.stated_at < spans[-1][1]
+    return False
