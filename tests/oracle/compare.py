@@ -6,6 +6,7 @@ from typing import Any
 
 from tests.oracle.clock import parse
 from tests.oracle.model import emitted_events
+from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history, probe_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -85,6 +86,11 @@ def compare_plan_support_history(seed: int) -> str | None:
 def compare_v3_history(seed: int) -> str | None:
     """How they differ on `v3_history(seed)`, with restarts or without, or None."""
     return difference(v3_history(seed), restarts=True)
+
+
+def compare_exclusion_history(seed: int) -> str | None:
+    """How they differ on `exclusion_history(seed)`, with restarts or without, or None."""
+    return difference(exclusion_history(seed), restarts=True)
 
 
 def compare_v4_history(seed: int) -> str | None:

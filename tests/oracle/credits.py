@@ -317,5 +317,6 @@ def _length(parts: Parts) -> int:
 
 
 def _measured(figures: dict[str, Any], uptime: dict[str, Any]) -> int:
-    excluded = 0 if uptime["maintenance"].get("counts_as_up") else figures["excluded_ms"]
+    is_subtracted = uptime["maintenance"]["excluded"] and not uptime["maintenance"].get("counts_as_up")
+    excluded = figures["excluded_ms"] if is_subtracted else 0
     return int(figures["window_ms"] - excluded - figures["unmeasured_ms"])

@@ -66,6 +66,7 @@ class History:
     observations: dict[str, list[Event]] = field(default_factory=dict)
     corrections: dict[str, list[Event]] = field(default_factory=dict)
     maintenance: dict[str, list[Event]] = field(default_factory=dict)
+    exclusions: dict[str, list[Event]] = field(default_factory=dict)
     counts: dict[str, list[Event]] = field(default_factory=dict)
     built_in_applied: bool = True
     published_terms: list[Terms] = field(default_factory=list)
@@ -125,6 +126,12 @@ def is_valid(history: History, event: Event, recorded_at: int) -> bool:
         return Fraction(event.get("price") or "0") >= 0
     if kind in ("MaintenanceAnnounced", "DowntimeCorrected"):
         return parse(event["starts_at"]) <= parse(event["ends_at"])
+    if kind == "DowntimeExcluded":
+        return parse(event["starts_at"]) <= parse(event["ends_at"]) and event.get("subscriptions") != []
+    if kind == "ExclusionWithdrawn":
+        return any(
+            one["exclusion"] == event["exclusion"] for one in history.exclusions.get(event["target"], [])
+        )
     if kind == "RequestsCounted":
         return parse(event["from"]) <= parse(event["until"]) and 0 <= event["failed"] <= event["total"]
     if kind == "MaintenanceCancelled":
@@ -176,6 +183,7 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
         (("TargetStateChanged",), history.states, "target"),
         (("TargetObserved",), history.observations, "target"),
         (("RequestsCounted",), history.counts, "target"),
+        (("DowntimeExcluded", "ExclusionWithdrawn"), history.exclusions, "target"),
         (("DowntimeCorrected",), history.corrections, "target"),
         (("MaintenanceAnnounced", "MaintenanceCancelled"), history.maintenance, "target"),
     ):

@@ -14,6 +14,7 @@ class TargetStatus(NamedTuple):
     reported: bool = True
     outage_may_continue: bool = False
     counted: tuple[int, Fraction] | None = None  # the number of the count that decides, and its error rate
+    under_exclusion: bool = False
 
 
 Piece = tuple[int, int, list[TargetStatus]]

@@ -14,6 +14,7 @@ import pytest
 
 from tests.effort import tries
 from tests.oracle.compare import (
+    compare_exclusion_history,
     compare_history,
     compare_plan_history,
     compare_plan_support_history,
@@ -81,6 +82,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
         (compare_v4_history, 500),
+        (compare_exclusion_history, 1_000),
         (compare_probe_history, 100),
         (compare_support_hours, 10_000),
     ],

@@ -7,6 +7,7 @@ import pytest
 from tests.effort import tries
 from tests.oracle.clock import DAY, parse, show
 from tests.oracle.compare import replay_with_product
+from tests.oracle.random_exclusions import add_exclusions
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
 
@@ -27,10 +28,14 @@ def delay_news(lines, rng):
         at = parse(lines[number]["recorded_at"])
         if not decides_deadline(event, events[number + 1 :]):
             names = ("target", "ticket", "subscription", "at", "through")
-            subject = event.get("maintenance") or tuple(map(event.get, names))
+            subject = event.get("maintenance") or event.get("exclusion") or tuple(map(event.get, names))
             at = latest[subject] = max(latest.get(subject, 0), rng.choice((at, rng.randint(at, end))))
         delayed.append({"recorded_at": show(at), "event": event})
     return sorted(delayed, key=lambda line: line["recorded_at"])
+
+
+def history_with_exclusions(seed):
+    return add_exclusions(v3_history(seed), Random(seed))
 
 
 def outcome(lines):
@@ -44,7 +49,7 @@ def outcome(lines):
     )
 
 
-@pytest.mark.parametrize("random_history", [v3_history, v4_history])
+@pytest.mark.parametrize("random_history", [v3_history, v4_history, history_with_exclusions])
 @pytest.mark.parametrize("seed", range(tries(40)))
 def test_delayed_news_gives_the_same_totals(random_history, seed):
     lines = random_history(seed)

@@ -40,6 +40,7 @@ class Stretch:
     outage_may_continue: bool  # a target is down in maintenance, or without reports since it was down
     reported: bool  # something is reported about a target here
     uses_limit: bool  # excluded, and a target in maintenance is down or failing
+    is_answering: bool  # excluded only for failed requests under an exclusion: an outage is over
 
 
 def target_stretches(history: History, target: str) -> list[TargetStretch]:
@@ -122,6 +123,16 @@ def excluded_windows(history: History, target: str) -> list[tuple[int, int, int]
     return [(start, end, notice) for start, end, notice in windows.values() if start < end]
 
 
+def exclusions_of(history: History, target: str, subscription: str) -> list[tuple[int, int]]:
+    """(start, end) of each exclusion whose last event is no withdrawal, and is for the subscription."""
+    last = {event["exclusion"]: event for event in history.exclusions.get(target, [])}
+    return [
+        (parse(event["starts_at"]), parse(event["ends_at"]))
+        for event in last.values()
+        if event["type"] == "DowntimeExcluded" and subscription in event.get("subscriptions", [subscription])
+    ]
+
+
 def subscription_stretches(history: History, subscription: str, now: int, until: int) -> list[Stretch]:
     """The service window of a subscription, up to `until` where it is open or ends later."""
     opens, ends = window(history, subscription)
@@ -133,12 +144,14 @@ def subscription_stretches(history: History, subscription: str, now: int, until:
     timelines = {target: target_stretches(history, target) for target in sorted(targets)}
     starts = {target: [part.start for part in timeline] for target, timeline in timelines.items()}
     maintenance = {target: excluded_windows(history, target) for target in timelines}
+    exclusions = {target: exclusions_of(history, target, subscription) for target in timelines}
 
     edges = {opens, now} | {
         history.day_start(date.fromisoformat(change["effective_on"])) for change in changes
     }
     edges |= {edge for timeline in timelines.values() for part in timeline for edge in (part.start, part.end)}
     edges |= {edge for windows in maintenance.values() for start, end, _ in windows for edge in (start, end)}
+    edges |= {edge for spans in exclusions.values() for span in spans for edge in span}
     counts = [count for target in targets for count in history.counts.get(target, [])]
     edges |= {parse(count[edge]) for count in counts for edge in ("from", "until")}
     until = min(until, max(edges - {FAR_AHEAD}) + HOUR)  # nothing is known or judged beyond
@@ -171,6 +184,11 @@ def subscription_stretches(history: History, subscription: str, now: int, until:
                 statuses.append(TargetStatus("up", excluded, counted=counted))
             else:
                 statuses.append(TargetStatus(part.state, excluded, part.reported, part.outage_may_continue))
+            if any(begin <= start < close for begin, close in exclusions[target]):
+                statuses[-1] = last = statuses[-1]._replace(under_exclusion=True)
+                history.reached.add(f"exclusion of {'requests' if last.counted else last.state}")
+                if excluded and rule.get("limit") and last.state == "down":
+                    history.reached.add("exclusion in limited maintenance")
             if in_window and part.state == "down":
                 history.reached.add("down in a window")
         pieces.append((start, end, statuses))
@@ -182,9 +200,12 @@ def subscription_stretches(history: History, subscription: str, now: int, until:
 @lru_cache(maxsize=4_096)
 def _combine(start: int, end: int, *statuses: TargetStatus) -> Stretch:
     """The worst state among the targets is that of the subscription."""
-    states = ["excluded" if one.excluded else one.state for one in statuses]
+    decided = [one for one in statuses if one.under_exclusion and one.state in ("down", "failing")]
+    states = ["excluded" if one.excluded or one in decided else one.state for one in statuses]
     state = min(states, key=("down", "failing", "excluded", "unmeasured", "up").index, default="none")
-    excused = {one.state for one in statuses if one.excluded}
+    in_maintenance = {one.state for one in statuses if one.excluded and one not in decided}
+    excused = in_maintenance | {one.state for one in decided}
+    uses_limit = state == "excluded" and ("down" if "down" in excused else "failing") in in_maintenance
     return Stretch(
         start,
         end,
@@ -192,7 +213,8 @@ def _combine(start: int, end: int, *statuses: TargetStatus) -> Stretch:
         continues_outage=state == "excluded" and "down" in excused,
         outage_may_continue="down" in excused or any(one.outage_may_continue for one in statuses),
         reported=any(one.reported for one in statuses),
-        uses_limit=state == "excluded" and bool(excused & {"down", "failing"}),
+        uses_limit=uses_limit,
+        is_answering=bool(decided) and "down" not in excused and not uses_limit,
     )
 
 
@@ -262,6 +284,7 @@ def _is_lasting(stretches: list[Stretch], end: int) -> bool:
         return False
     return not any(
         part.state in ("down", "failing")
+        or part.is_answering
         or (part.reported and not part.outage_may_continue and part.state != "excluded")
         for part in after
     )

@@ -61,7 +61,7 @@ def test_every_type_of_event_is_here() -> None:
 def test_a_missing_field_is_refused(decode: Any, _other: Any, line: bytes) -> None:
     fields = json.loads(line)
     optional = {"price", "deployment", "targets"} if fields["type"] == "SubscriptionChanged" else set()
-    for field in fields.keys() - optional:
+    for field in fields.keys() - optional - {"subscriptions"}:
         rest = {name: value for name, value in fields.items() if name != field}
         with pytest.raises(Undecodable, match=field):
             decode(json.dumps(rest).encode())
