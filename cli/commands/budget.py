@@ -151,7 +151,7 @@ def _describe(row: Budget) -> Iterator[str]:
 
 def _describe_outage(row: Budget) -> Iterator[str]:
     state = "Down for excluded maintenance" if row.is_in_maintenance else "Down now"
-    yield f"{state}: {', '.join(row.down_targets)}."
+    yield f"{'Down, but excluded' if row.is_excluded else state}: {', '.join(row.down_targets)}."
     if row.runs_out_at:
         yield f"If this goes on, the budget runs out at {format_instant(row.runs_out_at)}."
     if (outage := row.outage) and outage.credit is not None:

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from garant.client.status.account_month import SeverityChange, TerminationRight, TicketChanges, ZeroCredit
+from garant.client.status.account_month import (
+    SeverityChange,
+    SubscriptionMonth,
+    TerminationRight,
+    TicketChanges,
+    ZeroCredit,
+)
+from garant.money import format_amount
 from garant.time import parse_instant
 from shared.figures.late_wording import late_locale
 from shared.locales.locale import Language, Locale
@@ -59,3 +66,15 @@ def word_zero_credit(credit: ZeroCredit, language: Language, zone: str) -> str:
             else name_period(name, locale)
         )
     return locale.text(f"zero_{credit.cause}", name=name, reason=locale.text(f"zero_{credit.reason}"))
+
+
+def word_exclusion_cost(month: SubscriptionMonth, language: Language) -> str:
+    """The credit with and without the exclusions; empty for a month that has none."""
+    if (cost := month.exclusion_cost) is None:
+        return ""
+    locale, judged = late_locale(language), month.year or month.quarter or month.uptime
+    old, new = (locale.money(format_amount(one), cost.currency) for one in (cost.credit_without, cost.credit))
+    key = "exclusion_cost_expected" if cost.is_expected else "exclusion_cost"
+    text = locale.text(key, period=name_period(cost.period, locale), old=old, new=new)
+    is_doubted = any(one and one.is_under_review for one in (judged, *month.outages))
+    return f"{text} {locale.text('under_review')}." if is_doubted else text

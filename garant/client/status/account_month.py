@@ -1,7 +1,7 @@
 """One customer's figures for one month, from the status service's `GET /accounts/ACCOUNT/months/2027-01`.
 
 The response is safe to show to that customer. It has no data about other customers, and the only texts by
-staff in it are the names of the customer's targets.
+staff in it are the names of the customer's targets and the causes of its exclusions.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Literal
 from garant.choices import PeriodLength, Severity, State
 from garant.client.answer import Field
 from garant.client.endpoint import Endpoint
-from garant.client.fields import Time
+from garant.client.fields import Money, Time
 from garant.client.status.figures import Figures
 from garant.client.status.late_facts import LateFact
 
@@ -51,6 +51,7 @@ class Uptime(Figures):
         description="Whether the verdict depends on unconfirmed downtime, or on a gap in monitoring for "
         "which a credit is held. While `met` is null, whether `down_ms` includes unconfirmed downtime",
     )
+    exclusions_ms: int = Field(default=0, description="The part of `excluded_ms` that is not maintenance")
 
 
 class Outage(Figures):
@@ -71,6 +72,27 @@ class Outage(Figures):
     )
     is_under_review: bool = Field(default=False, description="Whether any of the outage is unconfirmed")
     is_imported: bool = Field(default=False, description="Whether `is_corrected` is due to imports alone")
+    excluded_ms: int = Field(default=0, description="The part of `down_ms` that exclusions cover")
+
+
+class ExcludedTime(Figures):
+    """An interval in which a target's downtime, `down_ms` in all, does not count because of its cause."""
+
+    target: str
+    starts_at: Time
+    ends_at: Time
+    down_ms: int
+    cause: str
+
+
+class ExclusionCost(Figures):
+    """The credits for a period's uptime and outages, and what they would be without any exclusion."""
+
+    period: str
+    currency: str
+    credit: Money
+    credit_without: Money
+    is_expected: bool = Field(description="Whether both amounts are forecasts, because the period is open")
 
 
 class CorrectedTime(Figures):
@@ -198,6 +220,8 @@ class SubscriptionMonth(Figures):
     promises_support: bool = Field(
         default=True, description="Whether the subscription's terms promise response times for tickets"
     )
+    exclusions: list[ExcludedTime] = Field(default=[], description="From the start of the uptime period on")
+    exclusion_cost: ExclusionCost | None = None
 
     @property
     def length(self) -> PeriodLength:

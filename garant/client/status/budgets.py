@@ -121,12 +121,13 @@ class Budget(Figures):
         description="Whether the subscription is cancelled, under terms that forfeit credit which no invoice "
         "can deduct",
     )
+    is_excluded: bool = Field(default=False, description="Whether an exclusion covers the current downtime")
 
     @property
     def is_down(self) -> bool:
         """Whether the subscription is using up its error budget now: a target is down outside excluded
-        maintenance."""
-        return bool(self.down_targets) and not self.is_in_maintenance
+        maintenance and exclusions."""
+        return bool(self.down_targets) and not self.is_in_maintenance and not self.is_excluded
 
 
 class Stake(Figures):

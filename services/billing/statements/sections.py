@@ -23,7 +23,12 @@ from garant.money import format_amount
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.figures.late_wording import is_harmless, late_locale, word_late_fact
-from shared.figures.month_wording import name_period, word_termination, word_ticket_changes
+from shared.figures.month_wording import (
+    name_period,
+    word_exclusion_cost,
+    word_termination,
+    word_ticket_changes,
+)
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.terms.credit_periods import split_credit_id
@@ -70,6 +75,7 @@ def write_sections(statement: Statement, locale: Locale) -> list[Section]:
 class _Writer:
     def __init__(self, statement: Statement, locale: Locale) -> None:
         self._statement, self._locale, self._text = statement, locale, locale.text
+        self._shared_text = late_locale(locale.language).text
         self._severities = statement.severity_names.get(locale.language, {})
         self._zero_credits = {
             f"{one.subscription}/{each.cause}/{each.name}": each.reason
@@ -167,13 +173,16 @@ class _Writer:
             notes += [
                 self._text(key, subscription=whose, time=locale.duration(ms))
                 for key, ms in (
-                    ("excluded", judged.excluded_ms),
+                    ("excluded", judged.excluded_ms - judged.exclusions_ms),
                     ("unmeasured", judged.unmeasured_ms),
                     ("failed_requests", judged.failed_requests_ms),
                     ("out_of_service", judged.out_of_service_ms),
                 )
                 if ms
             ]
+            if judged.exclusions_ms:
+                excluded = self._shared_text("exclusions_time", time=locale.duration(judged.exclusions_ms))
+                notes.append(f"{whose}{self._text('colon')}{excluded}")
             keys = ("imported", "imported_later") if one.is_imported else ("", "restated")
             notes += [self._text(key, subscription=title)] if (key := keys[one.revision > 1]) else []
         if any(result.detail for *_, result in rows):
@@ -185,12 +194,13 @@ class _Writer:
 
     def _figures(self, uptime: Uptime) -> list[Cell]:
         results = {True: "met", False: "missed", None: "open" if uptime.uptime_percent else "unmeasured"}
+        is_excluded = uptime.exclusions_ms and not uptime.uptime_percent
         return [
             Cell(self._locale.percent(uptime.uptime_percent), is_strong=True),
             Cell(self._locale.percent(uptime.target_percent)),
             Cell(self._locale.duration(uptime.down_ms)),
             Cell(
-                self._text(f"result_{results[uptime.met]}"),
+                self._shared_text("excluded") if is_excluded else self._text(f"result_{results[uptime.met]}"),
                 self._reserve(uptime),
                 is_strong=uptime.met is False and not uptime.is_under_review,
             ),
@@ -206,6 +216,9 @@ class _Writer:
         notes = [self._text("unbooked")] if statement.has_unbooked_credit else []
         if not own and not notes:
             notes.append(self._text("no_credits_yet" if statement.provisional else "no_credits"))
+        for month in statement.subscriptions:
+            if cost := word_exclusion_cost(month, self._locale.language):
+                notes.append(f"{self._name(month.subscription)}{self._text('colon')}{cost}")
         parts = [Part("", columns, own, notes)]
         parts += [Part(self._text("other_credits"), columns, others)] if others else []
         last_notes = {
@@ -273,6 +286,17 @@ class _Writer:
         yield Part(
             title, columns, [self._outage(each, one.uptime is not None) for each in one.outages], notes
         )
+        if one.exclusions:
+            rows = [
+                [
+                    *(Cell(self._instant(at)) for at in (each.starts_at, each.ends_at)),
+                    Cell(self._targets([each.target]), self._shared_text("cause", cause=each.cause)),
+                    Cell(self._locale.duration(each.down_ms)),
+                ]
+                for each in one.exclusions
+            ]
+            columns = self._columns(start=44, end=41, targets=59, duration=-26)
+            yield Part(" · ".join(filter(None, (title, self._shared_text("exclusions")))), columns, rows)
         if corrections := one.corrections if one.notable_corrections is None else one.notable_corrections:
             rows = [
                 [
@@ -290,7 +314,9 @@ class _Writer:
         return late_locale(self._locale.language).text("imported" if time.is_imported else "corrected")
 
     def _outage(self, outage: Outage, counts: bool) -> list[Cell]:
-        marks = self._source(outage) if outage.is_corrected else "", self._reserve(outage)
+        marks = [self._source(outage) if outage.is_corrected else "", self._reserve(outage)]
+        if outage.excluded_ms:
+            marks.append(self._shared_text("excluded_part", time=self._locale.duration(outage.excluded_ms)))
         return [
             Cell(self._instant(outage.starts_at), " · ".join(filter(None, marks))),
             Cell(self._text("ongoing") if outage.is_ongoing else self._instant(outage.ends_at)),

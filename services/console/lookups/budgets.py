@@ -99,7 +99,7 @@ class BudgetWording:
 
     def outage(self, budget: Budget) -> Iterator[str]:
         """Sentences about the targets that are down."""
-        key = "in_maintenance" if budget.is_in_maintenance else "down_now"
+        key = "down_now" if budget.is_down else "down_excluded" if budget.is_excluded else "in_maintenance"
         yield self.text(key, targets=self._locale.listing(budget.down_targets))
         if budget.runs_out_at is not None:
             yield self.text("runs_out_in", time=self.time(budget.runs_out_at - budget.as_of))

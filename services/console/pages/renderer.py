@@ -17,7 +17,12 @@ from garant.time import format_instant, parse_instant
 from services.console.pages.forms import Form
 from services.console.pages.invoicing_words import word_blocked, word_invoicing_limits
 from shared.figures.late_wording import is_harmless, late_locale, word_late_fact
-from shared.figures.month_wording import word_termination, word_ticket_changes, word_zero_credit
+from shared.figures.month_wording import (
+    word_exclusion_cost,
+    word_termination,
+    word_ticket_changes,
+    word_zero_credit,
+)
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.locations.formats import FORMATS
@@ -104,6 +109,7 @@ def _environment() -> Environment:
     environment.tests["harmless"] = is_harmless
     environment.globals.update(late_locale=late_locale, word_late_fact=word_late_fact)
     environment.globals.update(word_termination=word_termination, word_zero_credit=word_zero_credit)
+    environment.globals.update(word_exclusion_cost=word_exclusion_cost)
     environment.globals.update(word_ticket_changes=word_ticket_changes, list_check_kinds=list_kinds)
     environment.globals.update(word_blocked=word_blocked, word_invoicing_limits=word_invoicing_limits)
     environment.globals.update(name_monitor=lambda key: FORMATS[key].product)

@@ -22,6 +22,7 @@ from garant.errors import NotFound
 from garant.events import QuarterFigures, State
 from garant.terms import UptimeTerms
 from services.sla.figures.consequences import termination_right, zero_credits
+from services.sla.figures.excluded_downtime import compute_cost, find_measured_outages, list_exclusions
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
@@ -30,6 +31,7 @@ from services.sla.figures.ticket_journal import TicketJournal
 from services.sla.projections.engine.findings import count_outages, findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
+    EXCUSED_STATES,
     Availability,
     Span,
     SubscriptionView,
@@ -154,11 +156,18 @@ def subscription_month(
             longer[period.length] = _uptime(
                 period.name, findings.spans, bounds, period_idle_ms, promise, verdict
             )
+    measured = find_measured_outages(spans, now >= view.window_end)
     listed = [
-        _outage(view, each.down_spans, not each.ended, counted.get(each.start, 0))
-        for each in outages
+        _outage(view, each.down_spans, not each.ended, counted, excluded_ms)
+        for each, excluded_ms in measured
         if clip(each.down_spans, start, end)
     ]
+    # An outage that crosses the period's start or end earns its credit as a whole.
+    bounds = period_bounds(view, month)
+    touching = [span for each, _ in measured if clip(each.down_spans, *bounds) for span in each.down_spans]
+    first, *_, last = sorted(at for span in (bounds, *touching) for at in span)
+    exclusions = [*list_exclusions(view, first, min(max([end, *(each.ends_at for each in listed)]), now))]
+    recorded = SubscriptionView(subscription, history.targets, view.terms)
     corrections = _corrections(view, start, min(end, now))
     return SubscriptionMonth(
         subscription=subscription.subscription,
@@ -183,6 +192,8 @@ def subscription_month(
         quotas=list(_quotas(history, subscription, month)),
         termination=termination_right(view, month),
         zero_credits=zero_credits(SubscriptionView(subscription, history.targets, history.terms), month),
+        exclusions=sorted(exclusions, key=lambda each: each.starts_at),
+        exclusion_cost=compute_cost(recorded, month, first, last, now) if exclusions else None,
     )
 
 
@@ -209,10 +220,13 @@ def _uptime(
         met=figures.met if closed else None,
         failed_requests_ms=total_ms(clip(failing, *bounds)),
         out_of_service_ms=idle_ms if figures.window_ms else 0,
+        exclusions_ms=total_ms(clip((span[:2] for span in spans if span[2] in EXCUSED_STATES), *bounds)),
     )
 
 
-def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, counted_ms: int) -> Outage:
+def _outage(
+    view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, counted: dict[int, int], excluded_ms: int
+) -> Outage:
     begins, ends = down[0][0], down[-1][1]
     targets = {
         name: None
@@ -228,7 +242,8 @@ def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, coun
         ends_at=ends,
         is_ongoing=is_ongoing,
         down_ms=total_ms(down),
-        counted_ms=counted_ms,
+        counted_ms=sum(counted.get(start, 0) for start, _ in down),
+        excluded_ms=excluded_ms,
         targets=list(targets),
         is_corrected=bool(touching),
         is_imported={each.is_imported for each in touching} == {True},

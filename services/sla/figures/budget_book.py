@@ -44,7 +44,7 @@ _USING_CAPS = (events.CreditGranted, events.ResponseMissed, events.ResponseMet)
 
 
 class _Cohort:
-    """Subscriptions of a partition with the same targets, plans and service window within `dates`."""
+    """Subscriptions of a partition with the same targets, plans, exclusions and window within `dates`."""
 
     def __init__(self, key: Hashable, partition: int, dates: tuple[date, date], targets: set[str]) -> None:
         self.key, self.partition, self.dates, self.targets = key, partition, dates, tuple(targets)
@@ -162,6 +162,9 @@ class BudgetBook:
         event, partition = entry.event, history.partition
         if isinstance(event, _ABOUT_A_TARGET):
             self._target_changed(partition, event.target)
+        elif isinstance(event, events.DowntimeExcluded | events.ExclusionWithdrawn):  # it can split a cohort
+            for affected in self._by_target.get((partition, event.target), ()):
+                self._unplaced.update((partition, name) for name in affected.members)
         elif isinstance(event, events.TargetsObserved | events.TargetObserved):
             if silent := self._silent[partition]:
                 names = event.targets if isinstance(event, events.TargetsObserved) else (event.target,)
@@ -218,7 +221,8 @@ class BudgetBook:
                 for target in before.targets:
                     self._by_target[partition, target].remove(before)
         window = max(subscription.starts_on, dates[0]), min(subscription.ends_on or date.max, dates[1])
-        key = partition, dates, window, _targets_and_plans(subscription)
+        exclusions = SubscriptionView(subscription, history.targets, history.terms).own_exclusions
+        key = partition, dates, window, _targets_and_plans(subscription), exclusions
         if (cohort := self._cohorts.get(key)) is None:
             cohort = self._cohorts[key] = _Cohort(key, partition, dates, all_targets(subscription))
             for target in cohort.targets:

@@ -45,6 +45,7 @@ from services.sla.projections.measures.credit_amounts import (
     total_ms,
 )
 from services.sla.projections.measures.credit_keys import CreditKey, outage_key
+from services.sla.projections.measures.exclusions import excuse_downtime, excused_time
 from services.sla.projections.measures.failed_requests import counts_between
 from services.sla.projections.measures.periods import (
     has_window,
@@ -197,9 +198,10 @@ class BudgetGroup:
         is_in_maintenance: bool,
         unmeasured_targets: Sequence[str] = (),
         failed_at: Mapping[str, int] | None = None,
+        is_excluded: bool = False,
     ) -> None:
         self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
-        self.unmeasured_targets = unmeasured_targets
+        self.unmeasured_targets, self.is_excluded = unmeasured_targets, is_excluded
         self.failed_at = failed_at
         """By target, when its failed requests last used the budget (ms)."""
         self.states = states
@@ -207,7 +209,7 @@ class BudgetGroup:
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
         """Targets with their downtime that counts (ms), the one with the most first."""
         self.down_targets = [name for name, state in states.items() if state is TimelineState.DOWN]
-        self.is_down = bool(self.down_targets) and not is_in_maintenance
+        self.is_down = bool(self.down_targets) and not is_in_maintenance and not is_excluded
         suspects = self.down_targets if self.is_down else list(+used_by)
         self.cause = min(suspects, key=lambda name: (-used_by[name], name), default=None)
         """The target that is using the budget now, or else has used most of it."""
@@ -249,6 +251,7 @@ class BudgetGroup:
             down_targets=self.down_targets,
             unmeasured_targets=list(self.unmeasured_targets),
             is_in_maintenance=self.is_in_maintenance,
+            is_excluded=self.is_excluded,
             runs_out_at=self.runs_out_at,
             currency=payer.currency,
             expected_credit=expected,
@@ -342,16 +345,15 @@ def compute_budgets(
     unmeasured = sorted(name for name in ahead if measurement_overdue_at(timelines[name]) <= now)
     if not time_budget.present.measured_ms and not unmeasured:
         return None
-    is_excluded = any(
-        begins < now <= ends for begins, ends, state in up if state is Availability.EXCLUDED_DOWN
-    )
+    present = [state for begins, ends, state in up if begins < now <= ends]
+    planned, excused = Availability.EXCLUDED_DOWN in present, Availability.EXCUSED_DOWN in present
     used_by = _used_by(view, {*time_budget.present.down_spans}.difference(time_budget.failing))
     failed_at = {}
     for begins, ends in time_budget.failing:
         worst = _worst_target(view, begins)
         used_by[worst] += ends - begins
         failed_at[worst] = ends
-    return BudgetGroup(time_budget, payers, states, used_by, is_excluded, unmeasured, failed_at or None)
+    return BudgetGroup(time_budget, payers, states, used_by, planned, unmeasured, failed_at or None, excused)
 
 
 def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:
@@ -407,6 +409,8 @@ def _used_by(view: SubscriptionView, counted: set[DownSpan]) -> Counter[str]:
         for since, until, names in target_periods(view, start, end):
             for name in names:
                 spans = spans_between(view.timeline(name), since, until, view.bridge_ms)
+                excused = excused_time(view.timeline(name), view.subscription.subscription, since, until)
+                spans = excuse_downtime(spans, excused)
                 used[name] += total_ms((a, b) for a, b, state in spans if state is TimelineState.DOWN)
     return used
 
@@ -416,7 +420,8 @@ def _worst_target(view: SubscriptionView, at: int) -> str:
 
     def failed_share(name: str) -> list[Fraction]:
         counts = counts_between(view.timeline(name), at, at + 1, view.zone, view.terms_of)
-        return [Fraction(each.failed, each.total) for each in counts]
+        excused = excused_time(view.timeline(name), view.subscription.subscription, at, at + 1)
+        return [Fraction(each.failed, each.total) for each in counts if not excused]
 
     ((*_, names),) = target_periods(view, at, at + 1)
     return max(names, key=failed_share) if names[1:] else names[0]

@@ -39,7 +39,7 @@ from shared import calendar
 from shared.terms.credit_periods import read_period
 from shared.terms.versions import TermsVersions
 
-_NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
+NO_FIGURES = MonthFigures(0, 0, 0, 0, None, None, "")
 _NO_RESULTS = {
     # These say what an event is about, and which revision it is.
     *("account", "subscription", "ticket", "month", "year_starts_on", "credit", "cause", "period"),
@@ -133,7 +133,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
     if key not in view.cache:
         view.cache[key] = _downtime_by_month(view, now)
     down_ms, closed = view.cache[key]
-    subscription.months = {month: ClosedMonth(0, _NO_FIGURES) for month in closed}
+    subscription.months = {month: ClosedMonth(0, NO_FIGURES) for month in closed}
     emitted = update_credits(view, view.window_start, now)
     # An event has a credit's conditions within its calculation. The subscription keeps them by themselves.
     granted = {
@@ -153,7 +153,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
         fields[month] = own.union(fields.get(month, ()))
     outcomes = {}
     for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
-        figures = subscription.months[month].figures if month in subscription.months else _NO_FIGURES
+        figures = subscription.months[month].figures if month in subscription.months else NO_FIGURES
         is_missed, earned = (figures.longer or figures).met is False, frozenset(credits.get(month, ()))
         outcomes[month] = Outcome(
             is_missed, down, figures.down_ms, earned, fields=fields.get(month, frozenset())
