@@ -2631,8 +2631,9 @@ components:
     CreditDecision:
       title: CreditDecision
       description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-        `kind` is `decline`, `goodwill` or `claim`, and later releases may add kinds. `amount` is the part of the
-        credit that is declined, given or claimed from now on, so it is 0 if the decision was taken back.
+        `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount` is
+        the part of the credit that the decision covers from now on, so it is 0 if the decision was taken back.
+        A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
       type: object
       properties:
         kind:
@@ -2731,7 +2732,7 @@ components:
       description: The customer received `amount` of a credit. A negative amount was taken back from the customer.
         `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
         credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
-        and is set only if that id differs from `document`.
+        and is set only if that id differs from `document`. `decision` is set if staff undid a settlement.
       type: object
       properties:
         type:
@@ -2774,6 +2775,11 @@ components:
           anyOf:
           - type: string
             maxLength: 600
+          - type: 'null'
+          default: null
+        decision:
+          anyOf:
+          - $ref: '#/components/schemas/CreditDecision'
           - type: 'null'
           default: null
       required:

@@ -15,8 +15,9 @@ from garant.time import Instant
 class CreditDecision(Struct, frozen=True):
     """What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
 
-    `kind` is `decline`, `goodwill` or `claim`, and later releases may add kinds. `amount` is the part of the
-    credit that is declined, given or claimed from now on, so it is 0 if the decision was taken back.
+    `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount` is
+    the part of the credit that the decision covers from now on, so it is 0 if the decision was taken back.
+    A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
     """
 
     kind: Id
@@ -56,7 +57,7 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
 
     `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
     credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
-    and is set only if that id differs from `document`.
+    and is set only if that id differs from `document`. `decision` is set if staff undid a settlement.
     """
 
     account: Id
@@ -67,6 +68,7 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     document: Annotated[str, Meta(max_length=600)]
     by: SettledBy | None = None
     settlement: Annotated[str, Meta(max_length=600)] | None = None
+    decision: CreditDecision | None = None
 
 
 BillingEvent = CreditApproved | CreditSettled

@@ -111,7 +111,9 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
             key = f"portal-{sha256(credit.encode()).hexdigest()}"
             # A refusal is worded for staff, and names them. The record says how the credit stands.
             with suppress(InvalidRequest):
-                record_claim(engine, before["subscription"], asked, key, rules.zone, clock)
+                record_claim(
+                    engine, before["subscription"], asked, key, rules.zone, clock, rules.review_claims
+                )
         record = show_credit(account, credit)
         if record["status"] in ("claimable", "expired"):
             raise Conflict("the credit cannot be claimed today; write to support about it")

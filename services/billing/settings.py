@@ -57,6 +57,8 @@ class BillingSettings(ServiceSettings):
     credit. Currencies may have their own: see `parse_limits`."""
     credit_limit_per_day: str = "100000.00"
     """The same for all accounts together."""
+    review_claims: bool = False
+    """Whether a claimed credit is held until staff approve the claim."""
 
     @field_validator("credit_limit_per_account_day", "credit_limit_per_day")
     @classmethod
@@ -88,13 +90,16 @@ class BillingSettings(ServiceSettings):
             is_issuer_fixed="invoiced_by" in self.model_fields_set,
             quiet_minutes=self.quiet_minutes,
             clock_jump_hours=self.clock_jump_hours,
+            review_claims=self.review_claims,
         )
 
     @property
     def limits(self) -> CreditLimits:
         per_account, per_account_in = self._read_limits("credit_limit_per_account_day")
         all_accounts, all_accounts_in = self._read_limits("credit_limit_per_day")
-        return CreditLimits(per_account, all_accounts, self.zone, per_account_in, all_accounts_in)
+        return CreditLimits(
+            per_account, all_accounts, self.zone, per_account_in, all_accounts_in, self.review_claims
+        )
 
     def _read_limits(self, name: str) -> tuple[Amount | None, dict[str, Amount | None]]:
         text = getattr(self, name) if name in self.model_fields_set else None

@@ -541,6 +541,11 @@ claims = Table(
 """When customers asked for credits. A claim that came before its credit is not `accepted`. Where it counts
 for a credit later, an accepted copy follows, with the id that it was `made_for`."""
 
+claim_holds = Table(
+    "claim_holds", metadata, Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True)
+)
+"""The revisions at which a claim began to wait for approval. Only a release ends the wait."""
+
 write_offs = Table(
     "write_offs", metadata, Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True)
 )

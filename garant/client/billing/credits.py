@@ -63,6 +63,7 @@ class CreditResponse(Answer):
         description="Whether the unused part of the credit is written off when the subscription ends",
     )
     written_off: MoneyText = "0.00"
+    awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
 
 
 class LedgerEntryResponse(Answer):
@@ -86,6 +87,7 @@ class LedgerEntryResponse(Answer):
     held: bool = Field(
         description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
     )
+    is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
 
 
 class HeldCreditResponse(Answer):
@@ -181,6 +183,7 @@ class CreditRecordResponse(BookedCreditResponse):
         "had room for it. It is 0 while the subscription has no end",
     )
     entries: list[LedgerEntryResponse]
+    undoable: list[LedgerEntryResponse] = Field(default=[], description="The settlements that can be undone")
     releases: list[ReleaseResponse]
     claims: list[ClaimResponse] = Field(default_factory=list)
     hold: HeldCreditResponse | None = Field(
@@ -234,6 +237,7 @@ LIST_CREDIT_STATUSES = Endpoint("GET", "/credit-statuses", list[CreditStatus])
 LIST_SUBSCRIPTION_CREDITS = Endpoint("GET", "/subscriptions/{subscription}/credits", list[CreditResponse])
 LIST_LEDGER_ENTRIES = Endpoint("GET", "/subscriptions/{subscription}/ledger", list[LedgerEntryResponse])
 SETTLE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/settlements", list[CreditResponse])
+UNDO_SETTLEMENT = Endpoint("POST", "/settlements/undo", NoneType)
 CLAIM_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/claims", list[CreditResponse])
 LIST_CLAIMS = Endpoint("GET", "/subscriptions/{subscription}/claims", list[ClaimResponse])
 LIST_HELD_CREDITS = Endpoint("GET", "/held", list[HeldCreditResponse])

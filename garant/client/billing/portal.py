@@ -71,6 +71,7 @@ class OwnCredit(Answer):
     claim_until: date | None
     forfeits: bool
     needs_release: bool = Field(default=False, description="Whether staff must still approve the credit")
+    awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
 
 
 class OwnEntry(Answer):
@@ -88,6 +89,7 @@ class OwnEntry(Answer):
     document: str | None = Field(
         description="The number of the invoice on which another billing system deducted the amount"
     )
+    is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
 
 
 class OwnCreditRecord(OwnCredit):

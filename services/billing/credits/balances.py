@@ -28,19 +28,22 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - write-off: staff declined a credit, or it was forfeited when the subscription ended. A positive amount
   reverses a write-off.
 """
-ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated"]
+ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "claim"]
 """Why a credit is held for a person's review, whatever its amount:
 
 - unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
 - restated: the rules have changed and now give different revisions. The new total waits in quarantine.
+- claim: the customer's claim awaits approval, and no other reason applies.
 """
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 RESTORED = "restored/"
 """The prefix of the idempotency keys that a database restore generates when it recreates a settlement or a
 release whose original key is lost."""
+UNDONE = "undone/"
+"""The entry that undoes a settlement by hand has that settlement's key after this prefix."""
 OFFSET_NOTE = "offset against other credits of the subscription"
 """The `note` of the settlements that offset a negative credit against another credit of the same
 subscription."""
@@ -83,6 +86,12 @@ class LedgerEntry(Struct, frozen=True):
     """
     review: ReviewReason | None = None
     """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
+    has_claim_hold: bool = False
+    settlement_key: str | None = None
+
+    @property
+    def is_undo(self) -> bool:
+        return (self.settlement_key or "").startswith(UNDONE)
 
 
 class _Conditions(NamedTuple):
@@ -135,6 +144,7 @@ class CreditBalance(Struct, frozen=True):
     owed: Amount = Amount(0)
     """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it. Only
     `read_with_owed` fills it in."""
+    has_claim_hold: bool = False
 
     @property
     def open(self) -> Amount:
@@ -194,6 +204,11 @@ class CreditBalance(Struct, frozen=True):
         return self.needs_release and self.open > 0
 
     @property
+    def awaits_approval(self) -> bool:
+        """Whether the credit is held until staff approve or decline the customer's claim."""
+        return self.has_claim_hold and self.held
+
+    @property
     def status(self) -> CreditStatus:
         """The credit's status, ignoring the deadline for a claim. Use `status_on` to get "expired" as
         well."""
@@ -228,19 +243,27 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
     return list(balances.values())
 
 
+def without_undone(entries: Sequence[LedgerEntry]) -> list[LedgerEntry]:
+    """Returns a subscription's entries without the undone settlements and their counter-entries."""
+    undos = {one.settlement_key for one in entries if one.is_undo}
+    return [one for one in entries if not one.is_undo and f"{UNDONE}{one.settlement_key}" not in undos]
+
+
 def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBalance:
     if entry.revision is None or entry.total is None:
         raise ValueError(f"ledger entry {entry.sequence} books a credit without revision and total")
     if before is None:
         of_credit = (entry.account, entry.subscription, entry.credit, entry.cause, entry.period)
         before = CreditBalance(*of_credit, entry.currency, number=entry.sequence, booked_at=entry.booked_at)
+    has_claim_hold = before.has_claim_hold or entry.has_claim_hold
     is_newest = entry.revision > max(before.revisions, default=0)
     return replace(
         _add_conditions(before, entry) if entry.total else before,
         granted=Amount(before.granted + entry.amount),
         revisions=tuple(sorted((*before.revisions, entry.revision))),
         last_total=entry.total if is_newest else before.last_total,
-        review=entry.review if is_newest else before.review,
+        review=(entry.review if is_newest else before.review) or ("claim" if has_claim_hold else None),
+        has_claim_hold=has_claim_hold,
         held_amount=Amount(before.held_amount + (entry.amount if entry.held else 0)),
     )
 
@@ -278,6 +301,7 @@ def is_deductible(balance: CreditBalance, account: str, currency: str) -> bool:
 
 UnsettledReason = Literal[
     "over-limit",
+    "claim",
     "subscription-ended",
     "cannot-be-taken-back",
     "unknown-subscription",
@@ -317,7 +341,9 @@ def find_unsettled(
         if balance.open == 0 and not balance.incomplete:
             continue
         if balance.held:
-            unsettled.append(_unsettled(balance, "over-limit", balance.open))
+            unsettled.append(
+                _unsettled(balance, "claim" if balance.awaits_approval else "over-limit", balance.open)
+            )
         elif account is None:
             unsettled.append(_unsettled(balance, "unknown-subscription", balance.open))
         elif balance.incomplete:

@@ -109,6 +109,7 @@ def record_use(
     of: CreditBalance | LedgerEntry | UnsettledCredit,
     amount: int,
     /,
+    decision: CreditDecision | None = None,
     **entry: Any,
 ) -> None:
     """Adds a ledger entry that changes the open amount of the credit `of` by `amount`, and publishes
@@ -131,6 +132,7 @@ def record_use(
         document=document,
         by=_settled_by(document, entry),
         settlement=None if key == document else key,
+        decision=decision,
     )
     CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription)
 

@@ -50,6 +50,7 @@ from services.billing.credits.write_offs.entries import book_write_offs, find_wr
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     MAX_IN_QUERY,
+    claim_holds,
     claims,
     credit_conditions,
     credit_reviews,
@@ -110,6 +111,7 @@ IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequenc
 """The SQL condition that a daily limit still holds a ledger entry. The query must join `limit_checks`."""
 NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
 """The SQL condition that a ledger entry still waits for a review. The query must join `credit_reviews`."""
+HAS_CLAIM_HOLD = and_(claim_holds.c.entry.is_not(None), ledger_entries.c.sequence > _released_through)
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
 IS_CLAIMED = (
@@ -124,7 +126,8 @@ IS_CLAIMED = (
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
     "held": IS_HELD,
-    "review": case((NEEDS_REVIEW, credit_reviews.c.reason)),
+    "has_claim_hold": HAS_CLAIM_HOLD,
+    "review": case((NEEDS_REVIEW, credit_reviews.c.reason), (HAS_CLAIM_HOLD, "claim")),
     "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
     "claim_until": credit_conditions.c.claim_until,
     "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
@@ -140,6 +143,7 @@ _ENTRIES = (
     .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
     .outerjoin(credit_conditions, credit_conditions.c.entry == ledger_entries.c.sequence)
     .outerjoin(credit_reviews, credit_reviews.c.entry == ledger_entries.c.sequence)
+    .outerjoin(claim_holds, claim_holds.c.entry == ledger_entries.c.sequence)
     .outerjoin(write_offs, write_offs.c.entry == ledger_entries.c.sequence)
     .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
     .order_by(ledger_entries.c.sequence)
@@ -248,7 +252,8 @@ def book_credits(
             else:
                 outcomes, balances = _book(connection, list(group), now, limits)
                 publish_all_approved(connection, balances, lambda: now)
-                publish_all_approved(connection, apply_claims(connection, balances, now), lambda: now)
+                claimed = apply_claims(connection, balances, now, limits.review_claims)
+                publish_all_approved(connection, claimed, lambda: now)
                 results += outcomes
         if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
             for subscription in find_written_off(connection, revised):
@@ -258,7 +263,7 @@ def book_credits(
     return results
 
 
-def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> None:
+def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, review: bool = False) -> None:
     """Accepts the new total of a restated credit, which is a credit that changed rules have recalculated. The
     function takes the credit out of quarantine, and books one more revision that brings the ledger to the new
     total. The daily limits do not apply to that revision.
@@ -284,7 +289,7 @@ def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock) -> 
             revision=max((one.revision or 0 for one in entries), default=0) + 1,
             amount=Amount(credit.total - sum(one.amount for one in entries if one.kind == "credit")),
         )
-        limits = CreditLimits(None, None, accepted_terms(connection).zone)
+        limits = CreditLimits(None, None, accepted_terms(connection).zone, review_claims=review)
         received = ReceivedCredit(credit, encode(credit), row.origin)
         if _book_restored(connection, received, now, limits) == "quarantined":
             raise Conflict(f"{row.credit} contradicts the ledger in more than its total; run `garant verify`")
@@ -299,7 +304,9 @@ def _book_restored(
     (result,), balances = _book(connection, [received], now, limits)
     if not balances:
         return result
-    apply_claims(connection, balances, now)
+    # Recovered events say whether a claim had to wait, whatever the setting is now.
+    has_events = connection.scalar(_RESTORED, {"credits": [received.credit.credit]})
+    apply_claims(connection, balances, now, limits.review_claims and not has_events)
     is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
     publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
     return "booked" if is_approved else result

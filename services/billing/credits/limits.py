@@ -34,6 +34,7 @@ class CreditLimits(Struct, frozen=True):
     per_account_in: dict[str, Amount | None] = {}
     all_accounts_in: dict[str, Amount | None] = {}
     """`per_account_in` and `all_accounts_in` override the two general limits for single currencies."""
+    review_claims: bool = False
 
     def for_currency(self, currency: str) -> CreditLimits:
         return CreditLimits(

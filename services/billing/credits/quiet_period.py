@@ -16,6 +16,7 @@ from sqlalchemy import BigInteger, BindParameter, Connection, bindparam, select,
 
 from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.time import DAY, MINUTE, Instant
+from services.billing.credits.balances import UNDONE
 from services.billing.subscriptions.store import select_with_event
 from services.billing.tables import MAX_IN_QUERY, ledger_entries, subscription_events
 
@@ -26,9 +27,10 @@ customer for ever."""
 _entry, _event = ledger_entries.c, subscription_events.c
 _ids: BindParameter[list[str]] = bindparam("ids", expanding=True)
 _window = bindparam("since", type_=BigInteger), bindparam("until", type_=BigInteger)
+_is_change = _entry.revision.is_not(None) | _entry.settlement_key.startswith(UNDONE)
 _CHANGES = union(
     select(_entry.subscription, _entry.booked_at).where(
-        _entry.subscription.in_(_ids), _entry.revision.is_not(None), _entry.booked_at.between(*_window)
+        _entry.subscription.in_(_ids), _is_change, _entry.booked_at.between(*_window)
     ),
     *(
         select_with_event(kind)

@@ -11,14 +11,16 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select
 
-from garant.events import CreditApproved, CreditSettled
+from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
+from services.billing.credits.claims.coverage import hold_revision
 from services.billing.credits.restated import is_restated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
+    claim_holds,
     claims,
     credit_conditions,
     credit_events,
@@ -78,7 +80,10 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
                 is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
-            if event.amount:  # otherwise the event only records a decision
+            if event.decision and event.decision.kind == "claim":
+                hold_revision(connection, credit, event.revision)
+                _claim(connection, event, row.recorded_at, event.decision)
+            elif event.amount:  # otherwise the event only records a decision
                 _claim(connection, event, row.recorded_at)
         else:
             _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
@@ -112,6 +117,7 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
     of_credit = release.subscription == event.subscription, release.credit == event.credit
     released = connection.execute(select(func.max(release.through_entry)).where(*of_credit)).scalar() or 0
     is_reviewed = credit_reviews.c.reason.is_not(None) & (c.revision == event.revision)
+    is_reviewed |= c.sequence.in_(select(claim_holds.c.entry))
     through, amount, reviews = connection.execute(
         select(func.max(c.sequence), func.sum(c.amount), func.count().filter(is_reviewed))
         .join_from(ledger_entries, limit_checks, limit_checks.c.entry == c.sequence)
@@ -136,9 +142,11 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
         )
 
 
-def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
+def _claim(
+    connection: Connection, event: CreditApproved, at: Instant, waiting: CreditDecision | None = None
+) -> None:
     """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
-    claim, the customer must have made one. The original author and date of the claim cannot be recovered.
+    claim, the customer must have made one. Only a `waiting` claim's author and date can be recovered.
 
     If a release caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
     count as the customer's delay, which can make the credit lapse.
@@ -147,6 +155,7 @@ def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
     needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
     needing = needing.where(*of_revision, credit_conditions.c.needs_claim, c.total == event.total)
+    needing = select(c.sequence).where(*of_revision) if waiting else needing
     accepted = select(claim.sequence).where(
         claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
     )
@@ -154,15 +163,15 @@ def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
         released = select(releases).filter_by(subscription=event.subscription, credit=event.credit)
         was_released = released.filter_by(released_at=at).exists()
         booked = select(func.min(c.booked_at)).where(*_of_credit(event.subscription, event.credit))
-        asked_at = connection.scalar(booked.where(was_released)) or at
+        asked_at = waiting.at if waiting else connection.scalar(booked.where(was_released)) or at
         connection.execute(
             insert(claims).values(
                 subscription=event.subscription,
                 credit=event.credit,
                 asked_on=local_date(asked_at, accepted_terms(connection).zone),
-                reason="approved before the database was restored",
+                reason=None if waiting else "approved before the database was restored",
                 accepted=True,
-                author="restore",
+                author=waiting.author if waiting else "restore",
                 recorded_at=at,
             )
         )
@@ -182,6 +191,8 @@ def _settle(
         if key is None or connection.execute(with_key).first() is not None:
             key = f"{RESTORED}{sequence}"
         entry = {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
+        if event.decision:
+            entry |= {"note": event.decision.reason, "author": event.decision.author}
     booked = select(*ledger_entries.c["cause", "period"]).where(*_of_credit(event.subscription, event.credit))
     cause, period = connection.execute(booked).first() or split_credit(event.credit)
     same = {name: getattr(event, name) for name in ("account", "subscription", "credit", "currency")}

@@ -15,6 +15,7 @@ from sqlalchemy import (
     and_,
     case,
     func,
+    literal,
     null,
     or_,
     select,
@@ -23,9 +24,17 @@ from sqlalchemy import (
 )
 
 from services.billing.credits.balances import PRICE, LedgerEntry
-from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_CLAIMED, IS_HELD, NEEDS_REVIEW, read_entries
+from services.billing.credits.ledger import (
+    CHECK_OF_ENTRY,
+    HAS_CLAIM_HOLD,
+    IS_CLAIMED,
+    IS_HELD,
+    NEEDS_REVIEW,
+    read_entries,
+)
 from services.billing.tables import (
     Among,
+    claim_holds,
     credit_conditions,
     credit_reviews,
     is_among,
@@ -119,7 +128,12 @@ UNDER_REVIEW = (
     .where(NEEDS_REVIEW, ~_later_revision.exists())
 )
 """The query for the last revision of each credit that needs a review, including unclaimed credits."""
-_hold = union_all(_beyond_limit, UNDER_REVIEW).subquery().c
+_waiting_claims = (  # "claim" sorts before the other reasons, so they take precedence below
+    select(_entry.subscription, _entry.credit, claim_holds.c.entry, literal("claim"))
+    .join_from(claim_holds, ledger_entries)
+    .where(HAS_CLAIM_HOLD, _entry.sequence.in_(select(claim_holds.c.entry).correlate(None)))
+)
+_hold = union_all(_beyond_limit, UNDER_REVIEW, _waiting_claims).subquery().c
 _holds = (
     select(
         *(_hold.subscription, _hold.credit),

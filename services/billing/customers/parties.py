@@ -129,6 +129,7 @@ class InvoicingRules(Struct, frozen=True):
     """If it is set, an invoice leaves the credits that have changed after this instant (ms) to the next."""
     clock_jump_hours: int = 24
     """See `runtime/clock_jumps.py`."""
+    review_claims: bool = False
 
 
 def read_seller(path: Path) -> Seller:

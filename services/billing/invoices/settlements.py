@@ -6,22 +6,28 @@ from __future__ import annotations
 from sqlalchemy import Connection, Engine, select, update
 
 from garant.errors import Conflict, InvalidRequest, NotFound
+from garant.events import CreditDecision
 from garant.money import Amount, format_amount
 from garant.time import Instant
 from services.billing.credits.balances import (
     OFFSET_NOTE,
     PRICE,
     RESTORED,
+    UNDONE,
     CreditBalance,
     LedgerEntry,
     compute_balances,
+    without_undone,
 )
 from services.billing.credits.events import record_use
-from services.billing.credits.ledger import read_entries, reverse_write_offs
-from services.billing.invoices.price_settlement import price_credit, read_price_changes
+from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
+from services.billing.credits.search import credit_subscription, read_credit
+from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
+
+_KEY_LENGTH = 600
 
 
 def settle_credit(
@@ -51,7 +57,9 @@ def settle_credit(
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
-        c = ledger_entries.c
+        c, ledger = ledger_entries.c, read_entries(connection, subscription)
+        if key.startswith(UNDONE) or any(one.settlement_key == UNDONE + key for one in ledger):
+            raise Conflict(f"{key!r} names a settlement that was undone; choose a new ID")
         earlier = connection.execute(
             select(c.credit, c.amount).where(c.subscription == subscription, c.settlement_key == key)
         ).one_or_none()
@@ -61,7 +69,6 @@ def settle_credit(
                     f"settlement {key!r} was already used for a different request; choose a new ID"
                 )
             return False
-        ledger = read_entries(connection, subscription)
         of_document = [
             one for one in ledger if (one.cause, one.credit, one.document) == (PRICE, credit, document)
         ]
@@ -112,6 +119,36 @@ def settle_credit(
         if document is not None:
             _close_transfer(connection, key, document, now)
         return True
+
+
+def list_undoable(entries: list[LedgerEntry]) -> list[LedgerEntry]:
+    """Returns the payouts and waivers of credits that staff have recorded and not undone."""
+    return [one for one in without_undone(entries) if _is_by_hand(one)]
+
+
+def _is_by_hand(entry: LedgerEntry) -> bool:
+    key = entry.settlement_key or ""
+    is_automatic = entry.note in (OFFSET_NOTE, CREDIT_NOTE + key.rpartition("/")[0])
+    is_other = is_automatic or entry.document or entry.cause == PRICE or key.startswith((RESTORED, UNDONE))
+    return entry.kind == "settlement" and not is_other and len(UNDONE + key) <= _KEY_LENGTH
+
+
+def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason: str, clock: Clock) -> None:
+    """Books the counter-entry of the ledger entry number `entry`, unless it is booked already. Raises
+    NotFound for an unknown credit, and InvalidRequest if the entry is not its settlement by hand."""
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription := credit_subscription(credit))
+        (_, entries), now = read_credit(connection, credit), clock()
+        settled = next((one for one in entries if one.sequence == entry and _is_by_hand(one)), None)
+        if settled is None:
+            raise InvalidRequest(f"entry {entry} is no settlement of {credit} by hand; nothing was undone")
+        if settled in without_undone(entries):
+            key = f"{UNDONE}{settled.settlement_key}"
+            decision = CreditDecision("settlement", Amount(0), reason, author, now)
+            signed = {"settlement_key": key, "note": reason, "author": author}
+            record_use(connection, now, key, settled, -settled.amount, decision, kind="settlement", **signed)
+            reverse_write_offs(connection, subscription, now)
+            publish_credit(connection, subscription, credit, clock)  # the credit may need a claim by now
 
 
 def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:

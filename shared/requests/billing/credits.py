@@ -51,6 +51,13 @@ class SettleCredit(RequestBody):
         return self
 
 
+class UndoSettlement(RequestBody):
+    credit: AnyId
+    entry: int = Field(description="The `sequence` of the settlement's ledger entry")
+    author: Line
+    reason: Reason = Field(description="The customer reads it")
+
+
 class ReleaseCredit(RequestBody):
     """Releases a held credit: who decided that (`author`), and why.
 

@@ -15,14 +15,14 @@ from services.billing.credits.balances import LedgerEntry, compute_balances
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import release_credit
 from services.billing.credits.ledger import read_entries
-from services.billing.invoices.settlements import settle_credit
+from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.billing.subscriptions.quota_warnings import list_warnings
 from services.billing.subscriptions.store import check_subscription
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.requests.billing.credits import ReleaseCredit, SettleCredit
+from shared.requests.billing.credits import ReleaseCredit, SettleCredit, UndoSettlement
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageByNumber
 
@@ -86,6 +86,11 @@ def ledger_routes(
             document=body.document,
         )
         return balances_of(subscription)
+
+    @routes.post("/settlements/undo", status_code=204)
+    def undo(body: UndoSettlement) -> None:
+        """Undoes a settlement by hand, once, so that its amount is open again."""
+        undo_settlement(engine, body.credit, body.entry, body.author, body.reason, clock)
 
     @routes.post("/subscriptions/{subscription}/releases", response_model=list[CreditResponse])
     def release(subscription: AnyId, body: ReleaseCredit) -> list[dict[str, Any]]:

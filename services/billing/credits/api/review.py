@@ -25,7 +25,9 @@ from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 
 
-def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -> APIRouter:
+def review_routes(
+    engine: Engine, clock: Clock, *, credits_only: bool = False, review_claims: bool = False
+) -> APIRouter:
     """Builds the routes with which staff list and resolve held, unsettled and quarantined credits."""
     routes, last_held = APIRouter(tags=["review"]), ChangeCache[list[HeldCredit]]()  # Today asks for them
 
@@ -40,7 +42,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     @routes.post("/releases")
     def release_several(body: ReleaseCredits) -> ReleasedResponse:
         """Releases several held credits, which may belong to different subscriptions. A credit is skipped if
-        it is no longer held, or if its held amount differs from the amount in the request."""
+        it is no longer held, if its held amount differs from the request's, or if its claim waits."""
         amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
         released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
         return ReleasedResponse(credits=released)
@@ -71,7 +73,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     def resolve(id: QuarantineId, body: ResolveQuarantined) -> Response:
         """Records the decision on a credit in quarantine."""
         if body.book:
-            book_quarantined(engine, id, body.resolution, clock)
+            book_quarantined(engine, id, body.resolution, clock, review_claims)
         else:
             with write_transaction(engine) as connection:
                 resolve_quarantined(connection, id, body.resolution, clock)

@@ -20,16 +20,16 @@ from shared.requests.billing.credits import ClaimCredit
 from shared.web.api import AnyId
 
 
-def claim_routes(engine: Engine, clock: Clock, zone: str) -> APIRouter:
+def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) -> APIRouter:
     """Records and lists claims."""
     routes = APIRouter(tags=["credits"])
 
     @routes.post("/subscriptions/{subscription}/claims", response_model=list[CreditResponse])
     def claim(subscription: AnyId, body: ClaimCredit) -> list[dict[str, Any]]:
-        """Records a customer's claim, so that the next invoice deducts the credit. Answers with the
-        subscription's credits."""
+        """Records a customer's claim, so that the next invoice deducts the credit unless claims need
+        approval. Answers with the subscription's credits."""
         asked = Claim(body.credit, body.author, body.asked_on, body.reference, body.reason)
-        record_claim(engine, subscription, asked, body.claim, zone, clock)
+        record_claim(engine, subscription, asked, body.claim, zone, clock, review)
         with read_transaction(engine) as connection:
             balances = compute_balances(read_entries(connection, subscription))
         return [credit_fields(one, local_date(clock(), zone)) for one in balances]

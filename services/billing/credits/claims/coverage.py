@@ -10,24 +10,31 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from datetime import date
 from typing import Any
 
 from msgspec import json
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
+from garant.client.author import CONTACT_PREFIX
+from garant.events import CreditDecision
 from garant.time import Instant
 from services.billing.credits.balances import CreditBalance
-from services.billing.tables import claims, ledger_entries
-from shared.database import insert_all
+from services.billing.credits.email_queue import queue_credits
+from services.billing.credits.events import publish_approved
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import claim_holds, claims, ledger_entries
+from shared.calendar import day_start
+from shared.database import insert_all, insert_missing
 from shared.terms.credit_periods import period_dates, split_credit_id
 
 
 def apply_claims(
-    connection: Connection, balances: Sequence[CreditBalance], now: Instant
+    connection: Connection, balances: Sequence[CreditBalance], now: Instant, review: bool = False
 ) -> list[CreditBalance]:
     """Marks each unclaimed credit in `balances` as claimed if a recorded claim covers it, and returns the new
-    balances of the marked credits.
+    balances of the marked credits. With `review`, each of them is held until staff approve its claim.
 
     If `balances` has a credit several times, its last balance is used. The caller must hold the locks of the
     subscriptions.
@@ -47,10 +54,31 @@ def apply_claims(
     for balance in waiting:
         its = recorded[balance.subscription]
         if counting := [one for one in its if _counts_for(one, balance, ends, series)]:
-            claimed.append(replace(balance, claimed=True))
-            rows.append(_accept(counting[0], balance.credit, now))
+            first, new = counting[0], replace(balance, claimed=True)
+            claimed.append(hold_claim(connection, new, first.author, first.asked_on, now) if review else new)
+            rows.append(_accept(first, balance.credit, now))
     insert_all(connection, claims, rows)
     return claimed
+
+
+def hold_claim(
+    connection: Connection, balance: CreditBalance, author: str, asked_on: date, now: Instant
+) -> CreditBalance:
+    """Holds a claimed credit, publishes the claim so that a restore finds it, and returns the new balance."""
+    hold_revision(connection, balance.credit, max(balance.revisions))
+    held = replace(balance, has_claim_hold=True, review=balance.review or "claim")
+    # Events are never erased, so they name no contact and quote nothing from the claim.
+    author = "customer" if author.startswith(CONTACT_PREFIX) else author
+    asked_at = day_start(asked_on, accepted_terms(connection).zone)
+    decision = CreditDecision("claim", held.granted, "awaits approval", author, Instant(asked_at))
+    publish_approved(connection, held, lambda: now, decision)
+    queue_credits(connection, (), [held], lambda: now)
+    return held
+
+
+def hold_revision(connection: Connection, credit: str, revision: int) -> None:
+    entry = connection.scalar(select(ledger_entries.c.sequence).filter_by(credit=credit, revision=revision))
+    insert_missing(connection, claim_holds, [{"entry": entry}])
 
 
 def _counts_for(

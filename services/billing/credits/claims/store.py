@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Engine, Row, insert, select
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import format_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
-from services.billing.credits.claims.coverage import apply_claims
+from services.billing.credits.claims.coverage import apply_claims, hold_claim
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
@@ -36,10 +36,12 @@ class Claim(Struct, frozen=True):
     reason: str | None = None
 
 
-def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone: str, clock: Clock) -> bool:
+def record_claim(
+    engine: Engine, subscription: str, claim: Claim, key: str, zone: str, clock: Clock, review: bool = False
+) -> bool:
     """Records a customer's claim, so that invoices may deduct the credit and all its later revisions, unless
     the credit is on hold. A claim for a period that has no credit yet is stored, and applies once the credit
-    is granted.
+    is granted. With `review`, the credit is held until staff approve the claim.
 
     `key` is an idempotency key: the function returns False if the same claim was already recorded with it.
     Raises NotFound for an unknown credit, and Conflict if the key was used for a different claim. Raises
@@ -87,7 +89,9 @@ def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone
         )
         balances = _read(connection, subscription)
         claimed = [one for one in balances if one.credit == claim.credit]
-        publish_all_approved(connection, claimed + apply_claims(connection, balances, now), clock)
+        if review:
+            claimed = [hold_claim(connection, one, claim.author, asked_on, now) for one in claimed]
+        publish_all_approved(connection, claimed + apply_claims(connection, balances, now, review), clock)
         return True
 
 

@@ -141,6 +141,7 @@ def release_credits(
 
     `amounts` maps each credit's id to the amount that `author` expects to release. A credit is skipped if it
     is unknown, is not held, is held with a different amount, or was already released with the same `key`.
+    A claim that awaits approval is skipped too, so that it does not pass unseen among other holds.
     """
     subscriptions = list({credit_subscription(one) for one in amounts})
     # A key counts once in a subscription, which may have several of the credits.
@@ -154,7 +155,10 @@ def release_credits(
         released = [
             one
             for one in compute_balances(entries)
-            if one.held and one.open == amounts[one.credit] and keys[one.credit] not in used
+            if one.held
+            and one.open == amounts[one.credit]
+            and keys[one.credit] not in used
+            and not one.awaits_approval
         ]
         rows = [
             {

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, func, select
 
 from garant.money import Amount
 from garant.time import parse_instant
-from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances, without_undone
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
@@ -55,7 +55,9 @@ def read_with_owed(
     c = credit_transfers.c
     transfers = select(c.credit, func.coalesce(c.written, c.amount)).order_by(c.number)
     transfers = transfers.where(c.subscription == subscription.id, c.next_attempt_at.is_not(None))
-    return add_owed(balances, entries, due_at, rooms.values(), connection.execute(transfers).all())
+    return add_owed(
+        balances, without_undone(entries), due_at, rooms.values(), connection.execute(transfers).all()
+    )
 
 
 def _read_rooms(connection: Connection, subscription: Subscription, zone: str) -> dict[date, InvoiceRoom]:
