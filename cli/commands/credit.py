@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import click
 
+from cli.commands.goodwill import give_goodwill, take_goodwill_back
 from cli.commands.invoice import print_invoices
 from cli.terminal.options import account_option, author_option, json_option, required_key_option
 from cli.terminal.output import print_json, print_table
@@ -46,6 +47,8 @@ _REVIEWS = {
 _STATUSES = ("held", "open", "deducted", "claimable", "expired", "written-off")
 
 app = click.Group(help="View, claim, release and settle credits.")
+app.add_command(give_goodwill)
+app.add_command(take_goodwill_back)
 
 
 @app.command("list")

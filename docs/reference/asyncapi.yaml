@@ -2605,6 +2605,7 @@ components:
           minLength: 3
         cause:
           enum:
+          - goodwill
           - outage
           - response
           - uptime

@@ -3,13 +3,25 @@ settled."""
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
 
 from garant.events.fields import CreditCause, CreditId, Currency, Id, Int32, Text
+from garant.events.sla import CreditGranted
 from garant.money import Amount
 from garant.time import Instant
+
+GOODWILL: Final = "goodwill"
+"""The `cause` of a credit that staff gave, and the `kind` of that decision."""
+
+
+class GoodwillRevision(CreditGranted, frozen=True):
+    """A revision of a goodwill credit, which is in billing's ledger and on no topic. `period` is the instant
+    at which it was given, and `calculation` has its `reason` and any `withdrawal_reason`. `terms` and
+    `journal` are placeholders."""
+
+    cause: Literal["goodwill"]  # type: ignore[assignment]
 
 
 class CreditDecision(Struct, frozen=True):
@@ -44,7 +56,7 @@ class CreditApproved(Struct, frozen=True, omit_defaults=True, tag=True, tag_fiel
     amount: Amount
     total: Amount
     currency: Currency
-    cause: CreditCause
+    cause: Literal[CreditCause, "goodwill"]
     period: Id
     decision: CreditDecision | None = None
 

@@ -24,6 +24,7 @@ from garant.events import (
     TargetsObserved,
     TermsPublished,
 )
+from garant.events.billing import GoodwillRevision
 from garant.events.target_lists import cut_targets, paste_targets
 from garant.money import Amount, format_amount, parse_amount
 from garant.time import Instant, format_instant, parse_instant
@@ -102,6 +103,7 @@ _configuration = msgspec.json.Decoder(TargetConfigured | LocationConfigured, dec
 _location_event = msgspec.json.Decoder(LocationEvent, dec_hook=_decode_value)
 _emitted_event = msgspec.json.Decoder(EmittedEvent, dec_hook=_decode_value)
 _credit = msgspec.json.Decoder(Credit, dec_hook=_decode_value)
+_ledger_record = msgspec.json.Decoder(Credit | GoodwillRevision, dec_hook=_decode_value)
 _billing_event = msgspec.json.Decoder(BillingEvent, dec_hook=_decode_value)
 _entry_with_event = msgspec.json.Decoder(DecodedEntry, dec_hook=_decode_value)
 _entry = msgspec.json.Decoder(JournalEntry, dec_hook=_decode_value)
@@ -162,6 +164,11 @@ def decode_emitted_event(data: bytes) -> EmittedEvent:
 def decode_credit(data: bytes) -> Credit:
     """Decodes an event of sla.credits. Raises Undecodable."""
     return _decode_record(_credit, data)  # type: ignore[no-any-return]
+
+
+def decode_ledger_record(data: bytes) -> Credit:
+    """Decodes a revision in billing's ledger: an event of sla.credits, or goodwill. Raises Undecodable."""
+    return _decode_record(_ledger_record, data)  # type: ignore[no-any-return]
 
 
 def decode_billing_event(data: bytes) -> BillingEvent:

@@ -22,6 +22,7 @@ from services.billing import metrics
 from services.billing.api import build_api
 from services.billing.backlog import Backlog, read_backlog
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
+from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.credits.holds.unconfirmed import OutageCheck
@@ -150,9 +151,8 @@ async def _run(
             copy_profile=partial(BRANDS.copy, engine, support),
             why_unchecked=lambda: outages.problem,
         )
-        api.include_router(
-            limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)
-        )
+        for build_routes in (limit_preview_routes, goodwill_routes):
+            api.include_router(build_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token))
         statements = statement_routes(engine, rules(), sources, clock)
         api.include_router(statements, dependencies=guarded(TOKEN, token))
         add_portal_routes(api, statements)

@@ -31,6 +31,8 @@ _CAUSES = {
     "credit.released": ["POST /subscriptions/{}/releases", "POST /releases"],
     "credit.claimed": ["POST /subscriptions/{}/claims", "POST /portal/accounts/{}/credits/{}/claim"],
     "credit.declined": ["POST /declines"],
+    "credit.given": ["POST /goodwill"],
+    "credit.withdrawn": ["POST /goodwill/withdrawals"],
     "credit.shared": ["PUT /credits/{}/link"],
     "credit.unshared": ["DELETE /credits/{}/link"],
     "credit.retried": ["POST /transfers/retry"],

@@ -29,6 +29,8 @@ log = structlog.get_logger()
 
 _LISTS = {
     "POST /invoices": "issued",
+    "POST /goodwill": "credits",
+    "POST /goodwill/withdrawals": "credits",
     "POST /releases": "credits",
     "POST /declines": "credits",
     "POST /customer-emails/outdated-statements/send": "statements",
@@ -41,7 +43,7 @@ _LISTS = {
 """Routes that change many objects, and the field that lists them."""
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
 """These ignore unknown fields, so their bodies are not read: a stray `dry_run` would hide a change."""
-_KEY_FIELDS = {"settlement", "release", "claim", "entry"}
+_KEY_FIELDS = {"goodwill", "settlement", "release", "claim", "entry"}
 """Fields of a body that are idempotency keys."""
 _LONGEST_WAIT_S = 3.0
 """The status service also takes changes while its database is away."""

@@ -14,9 +14,10 @@ from sqlalchemy import Engine, select
 from cli.archive.topic_source import TopicSource
 from cli.audit.checks.findings import Difference, Findings, differing_fields
 from garant.events import BillingEvent, CreditApproved, CreditSettled
+from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_billing_event
 from garant.events.origin import ORIGIN, parse_origin
-from garant.money import format_amount
+from garant.money import Amount, format_amount
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import CREDIT_OUTBOX, credit_events, credit_outbox, ledger_entries
@@ -124,7 +125,28 @@ def _compare_ledger(stored: Mapping[int, _Stored], entries: Iterable[LedgerEntry
         approved = {number: one for number, one in events.items() if isinstance(one, CreditApproved)}
         uses = [one for one in of_credit if one.kind not in ("credit", "write-off")]
         yield from _compare_uses(settled, uses)
+        yield from _compare_goodwill(approved, of_credit)
         yield from _compare_approvals(approved, of_credit)
+
+
+def _compare_goodwill(
+    events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
+) -> Iterator[Difference]:
+    """No journal causes goodwill, so each of its revisions must be a published decision, and the reverse."""
+    booked = {
+        (one.revision, one.total, one.amount, one.note, one.author, one.booked_at): one
+        for one in entries
+        if (one.kind, one.cause) == ("credit", GOODWILL)
+    }
+    before = 0
+    for number, event in events.items():
+        if (by := event.decision) and by.kind == GOODWILL:
+            change, before = Amount(by.amount - before), by.amount
+            if not booked.pop((event.revision, by.amount, change, by.reason, by.author, by.at), None):
+                yield _of_outbox("unbooked-billing-event", number, _describe_event(event))
+    for one in booked.values():
+        about = f"credit {one.credit}, revision {one.revision}"
+        yield Difference("unpublished-entry", f"unpublished-entry:ledger/{one.sequence}", about)
 
 
 def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) -> Iterator[Difference]:

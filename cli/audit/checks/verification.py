@@ -30,6 +30,7 @@ from cli.audit.snapshot_proof import (
     saved_positions,
 )
 from garant.events import CreditGranted, EmittedEvent, JournalPosition
+from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_credit, decode_emitted_event, encode
 from garant.events.restatements import encode_without_digest
 from garant.money import Amount, format_amount
@@ -318,7 +319,8 @@ def _compare_events(
 def _read_ledger(billing: Engine) -> _Ledger:
     table = ledger_entries.c
     with read_transaction(billing) as connection:
-        rows = connection.execute(select(ledger_entries).where(table.kind == "credit")).mappings()
+        of_journal = table.kind == "credit", table.cause != GOODWILL  # billing_credits.py compares goodwill
+        rows = connection.execute(select(ledger_entries).where(*of_journal)).mappings()
         entries = {
             (row["journal_partition"], row["journal_offset"], row["journal_index"]): row for row in rows
         }

@@ -195,7 +195,8 @@ class CreditRecordResponse(BookedCreditResponse):
         description="What went wrong in transferring the credit to another billing system, if anything",
     )
     event: dict[str, Any] = Field(
-        description="The event of the credit's latest revision, as published on the topic sla.credits"
+        description="The event of the credit's latest revision, as published on the topic sla.credits. "
+        "Goodwill has a `GoodwillRevision`, with its reason in `calculation`"
     )
 
 
@@ -205,6 +206,31 @@ class ReleasedResponse(Answer):
 
 class DeclinedResponse(Answer):
     credits: list[str]
+
+
+class GoodwillCredit(Answer):
+    account: str
+    subscription: str
+    credit: str
+    amount: MoneyText
+    currency: str
+    held: bool = Field(default=False, description="Whether a daily limit holds the new credit")
+    received: MoneyText = Field(default="0.00", description="What was deducted or paid before a withdrawal")
+
+
+class GoodwillResponse(Answer):
+    credits: list[GoodwillCredit]
+    totals: dict[str, MoneyText] = Field(description="By currency")
+    is_first: bool = Field(default=False, description="Whether no credit had the cause `goodwill` before")
+    is_repeat: bool = Field(description="Whether an earlier request has done this already")
+
+
+class GoodwillSums(Answer):
+    """The goodwill in each currency: in all, by the month in which it was given, and by account."""
+
+    total: dict[str, MoneyText]
+    months: dict[str, dict[str, MoneyText]]
+    accounts: dict[str, dict[str, MoneyText]]
 
 
 class LimitPreviewResponse(Answer):
@@ -246,6 +272,9 @@ GET_OWN_REVIEWS = Endpoint("GET", "/portal/accounts/{account}/credit-reviews", C
 RELEASE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/releases", list[CreditResponse])
 RELEASE_CREDITS = Endpoint("POST", "/releases", ReleasedResponse)
 DECLINE_CREDITS = Endpoint("POST", "/declines", DeclinedResponse)
+GIVE_GOODWILL = Endpoint("POST", "/goodwill", GoodwillResponse)
+WITHDRAW_GOODWILL = Endpoint("POST", "/goodwill/withdrawals", GoodwillResponse)
+SUM_GOODWILL = Endpoint("GET", "/goodwill", GoodwillSums)
 PREVIEW_LIMITS = Endpoint("POST", "/credit-limits/preview", LimitPreviewResponse)
 CREATE_CREDIT_LINK = Endpoint("PUT", "/credits/{credit}/link", LinkResponse)
 END_CREDIT_LINK = Endpoint("DELETE", "/credits/{credit}/link", NoneType)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from datetime import date
+from functools import partial
 from itertools import groupby
 from typing import Any, Literal
 
@@ -30,9 +31,11 @@ from sqlalchemy import (
     text,
 )
 
+from garant.client.author import current_author
 from garant.errors import Conflict, InvalidRequest, NotFound
-from garant.events import Credit
-from garant.events.codec import decode_credit, encode
+from garant.events import Credit, CreditDecision
+from garant.events.billing import GoodwillRevision
+from garant.events.codec import decode_credit, decode_ledger_record, encode
 from garant.events.restatements import encode_without_digest, is_restatement
 from garant.money import Amount
 from garant.time import Instant
@@ -83,7 +86,7 @@ _LOCK_IDLE_MS = 30_000
 connection."""
 _OTHER_CONTENT = "the same record or revision is booked with other content"
 
-_Key = tuple[int | str, ...]
+_Key = tuple[int | str | None, ...]
 _POSITION = ("journal_partition", "journal_offset", "journal_index")
 _OF_CREDIT = (
     "account",
@@ -178,7 +181,7 @@ def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
 
 _RECORDS_BY_POSITION = _select_by_key("record", _POSITION)
 _RECORDS_BY_REVISION = _select_by_key("record", ("credit", "revision"))
-_SEQUENCES_BY_POSITION = _select_by_key("sequence", _POSITION)
+_SEQUENCES_BY_REVISION = _select_by_key("sequence", ("credit", "revision"))
 
 
 def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntry]:
@@ -192,11 +195,14 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
 
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
-    the record's position in Kafka."""
+    the record's position in Kafka. Goodwill comes from a `decision` instead, and `was_held` says that a limit
+    held it before a restore."""
 
     credit: Credit
     record: bytes
     origin: str
+    decision: CreditDecision | None = None
+    was_held: bool = False
 
     @property
     def content(self) -> str:
@@ -246,7 +252,7 @@ def book_credits(
             if is_single:
                 results += [
                     hold_restated(connection, one.credit, one.content, one.origin, now)
-                    or _book_restored(connection, one, now, limits)
+                    or book_restored(connection, one, now, limits)
                     for one in group
                 ]
             else:
@@ -291,12 +297,22 @@ def book_quarantined(engine: Engine, id: int, resolution: str, clock: Clock, rev
         )
         limits = CreditLimits(None, None, accepted_terms(connection).zone, review_claims=review)
         received = ReceivedCredit(credit, encode(credit), row.origin)
-        if _book_restored(connection, received, now, limits) == "quarantined":
+        if book_restored(connection, received, now, limits) == "quarantined":
             raise Conflict(f"{row.credit} contradicts the ledger in more than its total; run `garant verify`")
         reverse_write_offs(connection, row.subscription, now)
 
 
-def _book_restored(
+def book_decided(connection: Connection, revisions: Sequence[ReceivedCredit], limits: CreditLimits) -> None:
+    """Books revisions of goodwill, and publishes each with its decision. Call `lock_bookings` first."""
+    for start in range(0, len(revisions), MAX_IN_QUERY):
+        for decision, group in groupby(revisions[start : start + MAX_IN_QUERY], lambda one: one.decision):
+            assert decision is not None  # noqa: S101 - all goodwill has one
+            _, balances = _book(connection, list(group), decision.at, limits)
+            publish_all_approved(connection, balances, partial(Instant, decision.at), decision)
+            book_write_offs(connection, plan_reversals(balances), decision.at)
+
+
+def book_restored(
     connection: Connection, received: ReceivedCredit, now: Instant, limits: CreditLimits
 ) -> BookingResult:
     """Books one credit revision, and then the events that a restore recovered for the credit from
@@ -325,7 +341,7 @@ def _book(
     new: list[_Checked] = []
     for one, review in zip(received, find_review_reasons(connection, credits), strict=True):
         credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
-        earlier = [records[key] for key in keys if key in records]
+        earlier = [records[key] for key in keys if key in records and None not in key]
         of_credit = entries[credit.subscription, credit.credit]
         if content in earlier or any(_is_same_revision(credit, record) for record in earlier):
             results.append("repeat")
@@ -337,6 +353,8 @@ def _book(
             granted = GrantedToday(to_accounts.get(account, Amount(0)), to_all[currency])
             held_amount = Amount(sum(entry.amount for entry in of_credit if entry.held))
             check = check_limits(credit.amount, held_amount, granted, limits.for_currency(currency))
+            if one.was_held and check.hold_reason is None:
+                check = LimitCheck("account-day", Amount(0), granted)
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
@@ -373,10 +391,12 @@ def _is_same_revision(credit: Credit, record: str) -> bool:
     service's rules have changed, an unchanged revision can arrive again with different values in these two
     fields.
     """
-    return encode_without_digest(decode_credit(record.encode())) == encode_without_digest(credit)
+    return encode_without_digest(decode_ledger_record(record.encode())) == encode_without_digest(credit)
 
 
 def _position(credit: Credit) -> _Key:
+    if isinstance(credit, GoodwillRevision):
+        return None, 0, None  # the table demands an offset, and a key with NULL equals no other key
     return credit.journal.partition, credit.journal.offset, credit.journal.index
 
 
@@ -429,7 +449,7 @@ def _read_granted(
 def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str | None:
     """Returns why a new revision contradicts itself or the booked `entries` of its credit, or None if the
     revision can be booked."""
-    if credit.cause == "response":
+    if credit.cause in ("response", "goodwill"):
         if split_credit_id(credit.credit)[:2] != (credit.subscription, credit.cause):
             return "its id does not name its subscription, cause and ticket"
     elif credit.credit != f"{credit.subscription}/{credit.cause}/{credit.period}":
@@ -469,16 +489,21 @@ def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant
     of `new` is kept, because each limit check holds a running total of the day."""
     if not new:
         return
-    at = [_position(one.credit) for one, *_ in new]
+    keys = [(one.credit.credit, one.credit.revision) for one, *_ in new]
     entries = [
-        _entry_values(one.credit, now) | dict(zip(_POSITION, position, strict=True), record=one.content)
-        for (one, *_), position in zip(new, at, strict=True)
+        _entry_values(one.credit, now)
+        | dict(zip(_POSITION, _position(one.credit), strict=True), record=one.content)
+        | {
+            "note": one.decision and one.decision.reason,
+            "author": one.decision.author if one.decision else current_author(),
+        }
+        for one, *_ in new
     ]
     insert_all(connection, ledger_entries, entries)
-    sequences = _read_by_key(connection, _SEQUENCES_BY_POSITION, at)
+    sequences = _read_by_key(connection, _SEQUENCES_BY_REVISION, keys)
     checks = [
         {
-            "entry": sequences[position],
+            "entry": sequences[key],
             "day": day,
             "currency": one.credit.currency,
             "account": one.credit.account,
@@ -487,14 +512,14 @@ def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant
             "granted_to_account": check.granted.account,
             "granted_to_all": check.granted.all_accounts,
         }
-        for (one, check, _), position in zip(new, at, strict=True)
+        for (one, check, _), key in zip(new, keys, strict=True)
     ]
     insert_all(connection, limit_checks, checks)
     conditions = [
-        {"entry": sequences[position], **values}
-        for (one, *_), position in zip(new, at, strict=True)
+        {"entry": sequences[key], **values}
+        for (one, *_), key in zip(new, keys, strict=True)
         if (values := read_conditions(one.credit))
     ]
     insert_all(connection, credit_conditions, conditions)
-    reviews = [{"entry": sequences[_position(one.credit)], "reason": why} for one, _, why in new if why]
+    reviews = [{"entry": sequences[_unique_keys(one.credit)[1]], "reason": why} for one, _, why in new if why]
     insert_all(connection, credit_reviews, reviews)

@@ -6,19 +6,23 @@ dump, and with each what the events say became of it. Whatever crashes in betwee
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from math import inf
 from pathlib import Path
 
 import structlog
 from sqlalchemy import Connection, Engine, insert, select
 from sqlalchemy.exc import IntegrityError
 
-from garant.events import BillingEvent, CreditSettled, SubscriptionEvent, SubscriptionStarted
-from garant.events.codec import Undecodable, decode_credit
+from garant.events import BillingEvent, CreditApproved, CreditSettled, SubscriptionEvent, SubscriptionStarted
+from garant.events.billing import GOODWILL
+from garant.events.codec import Undecodable, decode_billing_event, decode_credit
 from garant.events.origin import Origin
 from garant.time import Instant
+from services.billing.credits.goodwill import restore_goodwill
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
@@ -43,6 +47,7 @@ from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
+    credit_events,
     positions,
     subscriptions,
     terms_records,
@@ -222,7 +227,19 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
     with read_transaction(engine) as connection:
         c = unbooked_events.c
         credits = connection.execute(select(c.subscription, c.credit).distinct()).all()
+        lost = select(credit_events.c.event).join(unbooked_events).order_by(c.sequence)
+        goodwill = deque(
+            (one, one.decision)
+            for one in (decode_billing_event(text.encode()) for text in connection.scalars(lost))
+            if isinstance(one, CreditApproved) and one.decision and one.decision.kind == GOODWILL
+        )
+
+    def book_goodwill(until: float) -> None:
+        while goodwill and goodwill[0][1].at <= until:
+            restore_goodwill(engine, *goodwill.popleft(), limits)
+
     for record in merge_by_time(records):
+        book_goodwill(until=record.timestamp_ms)
         origin, value = str(Origin(CREDITS.name, record.partition, record.offset)), record.value or b""
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
@@ -230,6 +247,7 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
             book_credit(engine, credit, value, origin, granted_at, limits)
+    book_goodwill(until=inf)
     for subscription, credit in credits:
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)

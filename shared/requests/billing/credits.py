@@ -10,6 +10,7 @@ from pydantic import Field, StringConstraints, model_validator
 from garant.choices import CreditStatus
 from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
 from garant.client.fields import Id
+from garant.client.support.fields import RequestTime
 from shared.requests.billing.fields import Day, Line, Money, Reason, SignedMoney
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, Text
@@ -97,6 +98,35 @@ class ResolveQuarantined(RequestBody):
 class DeclineCredits(RequestBody):
     credits: list[AnyId] = Field(max_length=MAX_CREDITS_AT_ONCE)
     author: AnyId = Field(max_length=200)
+
+
+class _GoodwillDecision(RequestBody):
+    reason: Reason = Field(description="The customer reads it")
+    author: Line
+    dry_run: bool = Field(default=False, description="Only show what would happen")
+
+
+class GiveGoodwill(_GoodwillDecision):
+    """Gives an `amount`, or a `percent` of the monthly fee, to each of the `subscriptions` or to all that
+    used `target`. `goodwill` is a key that the caller chooses, so that a repeated request gives once."""
+
+    goodwill: Line
+    subscriptions: list[AnyId] = Field(default=[], max_length=MAX_CREDITS_AT_ONCE)
+    target: AnyId | None = None
+    at: RequestTime | None = Field(default=None, description="When targets and fees count; by default now")
+    amount: Money | None = None
+    percent: str | None = Field(default=None, pattern=r"^[0-9]{1,4}(\.[0-9]{1,4})?$")
+
+    @model_validator(mode="after")
+    def _check_choices(self) -> GiveGoodwill:
+        if bool(self.subscriptions) == bool(self.target) or bool(self.amount) == bool(self.percent):
+            raise ValueError("give either subscriptions or a target, and either an amount or a percentage")
+        return self
+
+
+class WithdrawGoodwill(_GoodwillDecision):
+    credit: AnyId
+    all: bool = Field(default=False, description="Also the credits that were given together with it")
 
 
 class ClaimCredit(RequestBody):

@@ -32,7 +32,7 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
         is booked."""
         with read_transaction(engine) as connection:
             today = local_date(clock(), limits.zone)
-            held = _find_held(connection, body.revisions, today, limits) if body.revisions else []
+            held = find_held(connection, body.revisions, today, limits) if body.revisions else []
             revised = list(_apply_conditions(connection, body.conditions))
             lowered = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) < 0}
             entries = read_entries(connection, *{credit_subscription(one) for one in lowered})
@@ -92,7 +92,7 @@ def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
     return max(after.open + reversed_write_off, 0) - max(before.open, 0)
 
 
-def _find_held(
+def find_held(
     connection: Connection, revisions: Iterable[Revision], day: date, limits: CreditLimits
 ) -> list[str]:
     """Returns the ids of the credits that the daily limits would hold if `revisions` were booked in order, on

@@ -9,7 +9,7 @@ import structlog
 from sqlalchemy import Connection, Engine, delete, select
 
 from garant.events import MonthClosed
-from garant.events.codec import decode_credit
+from garant.events.codec import decode_ledger_record
 from garant.terms import BUILT_IN_VERSION
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import publish_all_approved
@@ -40,7 +40,7 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
         .where(c.subscription.in_(subscriptions), c.credit.concat("").in_(credits), c.kind == "credit")
     )
     last = {row.credit: row for row in connection.execute(revisions.order_by(c.revision))}.values()
-    reasons = find_review_reasons(connection, [decode_credit(row.record.encode()) for row in last])
+    reasons = find_review_reasons(connection, [decode_ledger_record(row.record.encode()) for row in last])
     found = zip(last, reasons, strict=True)
     changed = {row: reason for row, reason in found if row.reason not in (reason, "restated")}
     if not changed:

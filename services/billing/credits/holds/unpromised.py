@@ -9,7 +9,8 @@ from datetime import date
 from sqlalchemy import Connection, select
 
 from garant.events import Credit
-from garant.events.codec import decode_credit
+from garant.events.billing import GOODWILL
+from garant.events.codec import decode_ledger_record
 from garant.terms import BUILT_IN_VERSION
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.store import read_subscriptions
@@ -35,7 +36,7 @@ def rest_on_built_in_terms(
     subscriptions = {one.subscription for one in credits}
     starts = _read_starts(connection, subscriptions)
     first = select(_entry.record).where(_entry.subscription.in_(subscriptions), _entry.revision == 1)
-    booked = (decode_credit(record.encode()) for record in connection.scalars(first))
+    booked = (decode_ledger_record(record.encode()) for record in connection.scalars(first))
     built_in = {one.credit for one in (*booked, *credits) if not terms.is_promised(one.terms)}
     return [
         one.credit in built_in and not one.calculation.keys().isdisjoint(("claim", "at_end"))
@@ -52,7 +53,9 @@ def find_hidden_credits(connection: Connection, account: str) -> set[str]:
     if terms.is_promised(BUILT_IN_VERSION):
         return set()
     columns = _entry["subscription", "credit", "period", "invoice", "document"]
-    entries = connection.execute(select(*columns).where(_entry.account == account)).all()
+    entries = connection.execute(
+        select(*columns).where(_entry.account == account, _entry.cause != GOODWILL)
+    ).all()
     subscriptions = {one.subscription for one in entries}
     starts = _read_starts(connection, subscriptions)
     released = connection.scalars(select(releases.c.credit).where(releases.c.subscription.in_(subscriptions)))
