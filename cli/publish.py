@@ -15,11 +15,12 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from garant.choices import COUNTS_WARNING, V2_TERMS_WARNING
+from garant.choices import COUNTS_WARNING, EXCLUSIONS_WARNING, V2_TERMS_WARNING
 from garant.errors import OperatorError
 from garant.events import (
     ClockAdvanced,
     DowntimeCorrected,
+    DowntimeExcluded,
     Event,
     MaintenanceAnnounced,
     MaintenanceCancelled,
@@ -34,8 +35,15 @@ from garant.events import (
 from garant.events.codec import Undecodable, decode_event
 from garant.events.count_batches import batch_counts, is_backfill
 from garant.time import MINUTE, format_instant
+from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.failed_requests import check_count
-from services.sla.runtime.journal import JournalMissing, KafkaJournal, has_reached_rules
+from services.sla.runtime.journal import (
+    OLD_RULES_REFUSAL,
+    JournalMissing,
+    KafkaJournal,
+    accepts_exclusions,
+    has_reached_rules,
+)
 from shared.clock import wall_clock
 from shared.kafka.cloudevents import PUBLISH_SOURCE
 from shared.kafka.permissions import PERMISSION_ERRORS, Access, PermissionMissing, explain_error
@@ -88,6 +96,10 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     if any(isinstance(one, RequestsCounted) for one in events):
         click.echo(f"warning: {COUNTS_WARNING}.", err=True)
     settings = connect_kafka()
+    if any(isinstance(one, ExclusionEvent) for one in events):
+        if not accepts_exclusions(KafkaJournal(settings)):
+            raise Unpublishable(f"{OLD_RULES_REFUSAL} Nothing was published.")
+        click.echo(f"warning: {EXCLUSIONS_WARNING}.", err=True)
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
     ensure_topics(settings, Access("operator", "publishes", writes=writes))
@@ -122,7 +134,12 @@ def _warn_of_targets(events: Iterable[Event]) -> None:
         if isinstance(event, SubscriptionStarted | SubscriptionChanged):
             covered.update(event.targets or ())
         elif isinstance(
-            event, DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled | RequestsCounted
+            event,
+            DowntimeCorrected
+            | MaintenanceAnnounced
+            | MaintenanceCancelled
+            | RequestsCounted
+            | ExclusionEvent,
         ):
             named.add(event.target)
         elif isinstance(event, TargetDeclared | TargetStateChanged):
@@ -153,6 +170,8 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             )
         if isinstance(event, RequestsCounted) and (problem := check_count(event) or _check_end(event)):
             raise Unpublishable(f"line {number}: {problem}. Nothing was published.")
+        if isinstance(event, DowntimeExcluded) and not event.cause.strip():
+            raise Unpublishable(f"line {number}: write a cause for customers to read. Nothing was published.")
         for at, reason in _find_left_out(json.loads(line), event):
             key = ".".join(step for step in at if isinstance(step, str))
             mistake = f"line {number}: {key} {reason}"

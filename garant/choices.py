@@ -24,6 +24,10 @@ COUNTS_WARNING = (
     "Garant 0.2.0 and earlier reject RequestsCounted: upgrade all services, and your own consumers of "
     "uptime.changes and sla.journal"
 )
+EXCLUSIONS_WARNING = (
+    "Garant 0.4.0 and earlier reject DowntimeExcluded and ExclusionWithdrawn: upgrade all services, and your "
+    "own consumers of uptime.changes and sla.journal"
+)
 V2_TERMS_WARNING = (
     "Only if you are upgrading Garant: finish that first, including your own programs that read "
     "subscriptions. Earlier releases permanently reject quarterly and half-yearly subscriptions"

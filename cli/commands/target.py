@@ -1,4 +1,4 @@
-"""`garant target`: the states of targets, their checks, maintenance and corrections."""
+"""`garant target`: the states of targets, their checks, maintenance, corrections and exclusions."""
 
 from __future__ import annotations
 
@@ -24,18 +24,22 @@ from cli.commands.target_options import (
 from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
 from cli.terminal.options import author_option, json_option
-from cli.terminal.output import print_fields, print_json, print_rows, print_table
+from cli.terminal.output import one_line, print_fields, print_json, print_rows, print_table
+from garant.choices import EXCLUSIONS_WARNING
 from garant.client import STATUS
 from garant.client.status.targets import (
     ADD_TARGET,
     BEGIN_TRIAL,
     CHANGE_TARGET,
     CORRECT_DOWNTIME,
+    EXCLUDE_DOWNTIME,
     GET_PROBING,
     GET_TARGET,
     GET_TRIAL,
     LIST_TARGETS,
     REMOVE_TARGET,
+    WITHDRAW_EXCLUSION,
+    ExclusionResponse,
     ResultResponse,
     TargetDetailsResponse,
     TargetResponse,
@@ -45,11 +49,17 @@ from garant.time import MINUTE, format_instant, parse_instant
 from shared.clock import wall_clock
 from shared.targets.kinds import CHECK_EXAMPLES
 
-app = click.Group(help="Add, see and check targets; announce maintenance, correct downtime.")
+app = click.Group(help="Add, see and check targets; announce maintenance, correct or exclude downtime.")
 
 _TRIAL_S = 30.0
 """A location that says nothing for so long has no agent."""
 _PROBED = ("name", "host", "checks", "locations", "query")
+_EXCLUSION_WARNINGS = {
+    "no_downtime": "the target has no downtime in this interval. Check the times and their time zone",
+    "no_clauses": "the terms of that day have neither clauses nor a binding text that could allow this",
+    "first": EXCLUSIONS_WARNING,
+    "exists": "this exclusion exists already",
+}
 
 
 @app.command("list")
@@ -335,7 +345,8 @@ def cancel_maintenance(target: str, maintenance: str) -> None:
 def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **correction: Any) -> None:
     """Correct the state of a target in the past.
 
-    The credits that follow are shown first. Uptime and credits are computed again at once.
+    The credits that follow are shown first. Uptime and credits are computed again at once. If the
+    measurement was right but does not count, use `garant target exclude`.
     """
     from cli.outages.review import review_correction
     from services.sla.audit.outage_import.plan import ObservedSpan
@@ -353,6 +364,72 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     staff = STATUS._replace(author=author)
     corrected = staff.call(CORRECT_DOWNTIME, target, body=correction)
     print_fields({"target": target, **dict(corrected)})
+
+
+@app.command("exclude")
+@click.argument("target")
+@from_option
+@until_option
+@click.option("--reason", "--cause", "cause", help="Customers read it. Stored permanently: no personal data.")
+@click.option("--clause", metavar="TITLE", help="A clause of the terms, with or instead of --reason.")
+@click.option("--subscription", "only", multiple=True, help="Only for it; may be repeated. Default: all.")
+@author_option
+@dry_run_option
+@yes_option
+def exclude_downtime(target: str, author: str, dry_run: bool, yes: bool, **body: Any) -> None:
+    """Exclude downtime because of its cause.
+
+    The outage stays on record, but earns no credit. The credits that change are shown first.
+    """
+    staff, body["subscriptions"] = STATUS._replace(author=author), body.pop("only") or None
+    planned = staff.call(EXCLUDE_DOWNTIME, target, body=body | {"dry_run": True})
+    if _review_exclusion(STATUS.call(GET_TARGET, target), planned, dry_run, yes):
+        print_fields(dict(staff.call(EXCLUDE_DOWNTIME, target, body=body)) | {"warnings": None})
+
+
+@app.command("exclusions")
+@click.argument("target")
+@json_option
+def list_exclusions(target: str, as_json: bool) -> None:
+    """List a target's exclusions, the newest first."""
+    rows = [dict(one) for one in STATUS.call(GET_TARGET, target).exclusions]
+    columns = ("exclusion", "starts_at", "ends_at", "subscriptions", "author", "withdrawn_at", "cause")
+    print_rows(rows, columns, as_json, subscriptions=lambda row: row["subscriptions"] or "all")
+
+
+@app.command("withdraw-exclusion")
+@click.argument("target")
+@click.argument("exclusion")
+@author_option
+@dry_run_option
+@yes_option
+def withdraw_exclusion(target: str, exclusion: str, author: str, dry_run: bool, yes: bool) -> None:
+    """Make excluded downtime count again."""
+    details = STATUS.call(GET_TARGET, target)
+    if not (stated := next((one for one in details.exclusions if one.exclusion == exclusion), None)):
+        raise OperatorError(f"{target} has no exclusion {exclusion}; `garant target exclusions` lists them")
+    if _review_exclusion(details, stated, dry_run, yes, withdraws=True):
+        STATUS._replace(author=author).call(WITHDRAW_EXCLUSION, target, exclusion)
+        click.echo(f"withdrawn: {exclusion}")
+
+
+def _review_exclusion(
+    target: TargetResponse, one: ExclusionResponse, dry_run: bool, yes: bool, withdraws: bool = False
+) -> bool:
+    """Prints the warnings, the readers of the cause and the credits. Returns whether to go on."""
+    from cli.outages.review import review_correction
+    from services.sla.audit.outage_import.run import exclusion_event
+
+    for code in one.warnings:
+        click.echo(f"warning: {_EXCLUSION_WARNINGS.get(code, code)}.", err=True)
+    everybody = "all customers of the target" + (", and on the status page" if target.components else "")
+    readers = f"the customers of {one_line(one.subscriptions)} only" if one.subscriptions else everybody
+    click.echo(f'The cause "{one_line(one.cause)}" is shown to {readers}.', err=not dry_run)
+    event = exclusion_event(target.target, one, wall_clock(), withdraws=withdraws)
+    review_correction(event, dry_run=dry_run, yes=yes)
+    if dry_run:
+        click.echo("Nothing was changed: this is a dry run.")
+    return not dry_run
 
 
 def _publish(type: str, **fields: Any) -> None:

@@ -58,7 +58,7 @@ def format_added_sentences(draft: TermsPublished) -> str:
         lines.append("The page has no exclusions, such as force majeure: add `clauses` or a `binding_url`.")
     lines.append(
         "An exclusion in a clause or a binding text changes no figure: Garant still grants the credit unless "
-        "staff correct the outage. See docs/how-to/correct-a-month.md."
+        "staff exclude the outage. See docs/how-to/decisions.md."
     )
     return "\n".join(map(one_line, lines))
 

@@ -13,6 +13,7 @@ from cli.outages.credit_report import credits_as_json, print_credits, reach_kafk
 from cli.terminal.output import is_interactive, one_line, print_json, print_rows
 from garant.client import BILLING, STATUS, RequestRefused
 from garant.errors import OperatorError
+from garant.events import Event
 from garant.time import DAY, format_instant
 from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
@@ -72,9 +73,9 @@ def review_and_import(
         click.echo("Imported." if is_published else "Nothing was imported: this is a dry run.")
 
 
-def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
-    """Prints the credits that would follow from a correction, and asks at a terminal. Where they cannot be
-    computed a dry run fails, and anything else goes on: the status service alone can correct."""
+def review_correction(span: ObservedSpan | Event, *, dry_run: bool, yes: bool) -> None:
+    """Prints the credits that would follow from a correction or an event, and asks at a terminal. Where they
+    cannot be computed a dry run fails, and anything else goes on: the status service alone can correct."""
     logs.configure()
     try:
         billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
@@ -85,7 +86,9 @@ def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
             raise
         report_unknown(error)
     if not dry_run and not yes and is_interactive():
-        click.confirm(f"Correct {span.target}?", abort=True)
+        click.confirm(
+            f"Correct {span.target}?" if isinstance(span, ObservedSpan) else "Continue?", abort=True
+        )
 
 
 def _with_ids(spans: Sequence[ObservedSpan], known: KnownTargets) -> list[ObservedSpan]:

@@ -20,6 +20,7 @@ from starlette.types import ASGIApp
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
+from services.sla.runtime.journal import KafkaJournal
 from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
@@ -35,7 +36,7 @@ from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
 from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer
-from services.status.history.snapshot import open_projection
+from services.status.history.snapshot import open_projection, restore_exclusions
 from services.status.history.turns import PublishingTurns
 from services.status.locations.location_view import LocationViews
 from services.status.locations.receiver_marker import keep_receiver_marker
@@ -57,6 +58,7 @@ from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.subscribers.webhook_delivery import deliver_calls
 from services.status.tables import BRANDS
 from services.status.targets.declared_targets import keep_declared_targets
+from services.status.targets.exclusions import exclusion_routes
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
@@ -183,7 +185,9 @@ async def _run(
             await monitors.read_spans()
         return monitors.spans_until_now()
 
+    exclusions = exclusion_routes(projection, views, replica, KafkaJournal(kafka), events, clock)
     more_routes = (
+        only_when(consumer.check_caught_up, exclusions),
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(
             consumer.check_caught_up,
@@ -277,6 +281,7 @@ async def _run(
         "locations": locations.heard.run(),
         "clock": views.watch_clock(writer.request_write, clock),
         "figures": follow_journal(replica, kafka, clock),
+        "exclusions": despite_faults("exclusions", restore_exclusions, projection, replica),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),

@@ -32,6 +32,8 @@ def activity_row(source: str, number: int, at: int, action: str, fields: Mapping
     """The row for a change at `at` (ms), which takes only ids, author and reason from `fields`. The same
     `source` and `number` give the same id; `number` orders the changes of one millisecond."""
     values = {**fields, "subject": fields.get(id_field(action))}
+    if action in ("target.excluded", "target.exclusion_withdrawn"):
+        values["reason"] = fields.get("cause")
     texts = {name: _printable(str(values.get(name) or "")[:length]) for name, length in _LENGTHS.items()}
     digest = sha256(source.encode()).hexdigest()
     return {"id": f"{number:016x}{digest[:24]}", "at": at, "action": action, **texts}

@@ -1,4 +1,4 @@
-"""Targets: how they are probed, their states and uptime, trials and corrections."""
+"""Targets: how they are probed, their states and uptime, trials, corrections and exclusions."""
 
 from __future__ import annotations
 
@@ -104,6 +104,19 @@ class CorrectionResponse(Answer):
     at: TimeText
 
 
+class ExclusionResponse(Answer):
+    exclusion: str
+    starts_at: TimeText
+    ends_at: TimeText
+    cause: str
+    subscriptions: list[str] | None = Field(description="Null if the downtime is excluded for all")
+    author: str
+    at: TimeText
+    withdrawn_at: TimeText | None
+    withdrawn_by: str | None
+    warnings: list[str] = Field(description="An open list: no_downtime, no_clauses, first, exists")
+
+
 class ImportedHistoryResponse(Answer):
     """The time range of the history that was imported from a former monitor, with the author and the time of
     the latest import."""
@@ -144,6 +157,7 @@ class TargetDetailsResponse(TargetResponse):
         description="Whether any plan in the current or future terms measures uptime by requests (`measure: "
         "requests`)",
     )
+    exclusions: list[ExclusionResponse] = Field(default=[], description="The newest first, withdrawn or not")
 
 
 class TrialResponse(Answer):
@@ -200,6 +214,10 @@ ADD_TARGET = Endpoint("POST", "/targets", TargetResponse)
 CHANGE_TARGET = Endpoint("PUT", "/targets/{target}", TargetResponse)
 REMOVE_TARGET = Endpoint("DELETE", "/targets/{target}", NoneType)
 CORRECT_DOWNTIME = Endpoint("POST", "/targets/{target}/corrections", CorrectionResponse)
+EXCLUDE_DOWNTIME = Endpoint("POST", "/targets/{target}/exclusions", ExclusionResponse)
+WITHDRAW_EXCLUSION = Endpoint(
+    "POST", "/targets/{target}/exclusions/{exclusion}/withdrawal", ExclusionResponse
+)
 IMPORT_CORRECTIONS = Endpoint("POST", "/imported-corrections", NoneType)
 GET_PROBING = Endpoint("GET", "/probing", ProbingResponse)
 GET_MEASURING = Endpoint("GET", "/measuring", dict[str, Measuring])

@@ -11,6 +11,11 @@ from shared.kafka.blocking_reader import Record, partition_offsets, read_partiti
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 
+OLD_RULES_REFUSAL = (
+    "The journal was last written by an earlier release, which would reject exclusions for good. Upgrade and "
+    "start the SLA service, then use the console or `garant target exclude`."
+)
+
 
 class Journal(Protocol):
     """A journal that can be replayed: the one on Kafka, or one in an archive.
@@ -58,3 +63,11 @@ def has_reached_rules(journal: Journal, version: int) -> bool:
     Raises the errors of `journal`."""
     last = journal.read_partition(0, max(journal.partition_sizes()[0] - 1, 0))
     return all(int(entry.headers.get(RULES, 1)) >= version for entry in last)
+
+
+def accepts_exclusions(journal: Journal) -> bool:
+    """False while the SLA service may not know the events of exclusions. Raises the errors of `journal`."""
+    try:
+        return has_reached_rules(journal, 9)
+    except JournalMissing:  # no SLA service has run yet
+        return True

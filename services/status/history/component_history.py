@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from garant.client.status.targets import Condition
 from garant.time import MINUTE
 from services.sla.projections.measures.availability import (
+    DOWN_STATES,
     Span,
     SubscriptionView,
     availability_between,
@@ -35,10 +36,13 @@ from services.status.history.conditions import (
 )
 from services.status.history.figures import (
     changes_earlier_months,
+    clip_spans,
     counted_spans,
+    excluded_downtime,
     figure_between,
     first_month_changed,
     first_month_needed,
+    has_exclusions,
     judge_month,
     shown_spans,
     without_old_counts,
@@ -132,7 +136,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
             probed = _view(history.config, [replace(each, counts=[]) for each in counted], starts_on, terms)
         availabilities = shown_spans(probed, start, end)
         shown = [
-            replace(_lasting(each, last_report + 1, fresh_since), maintenance={}, counts=[])
+            replace(_lasting(each, last_report + 1, fresh_since), maintenance={}, counts=[], exclusions={})
             for each in timelines
         ]
         spans = conditions_between(
@@ -150,6 +154,14 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         found = condition_changes(history.config.id, listed, now.shown_from, history.targets)
         changes = _by_month(found, now.zone)
         outages = component_outages(history.config.id, availabilities, history.targets, down_since)
+        if has_exclusions(probed):
+            judged = availability_between(probed, start, end)
+            for index, one in enumerate(outages):
+                own = clip_spans(availabilities, one.starts_at, one.ends_at or end)
+                parts = [
+                    part for span in own if span[2] in DOWN_STATES for part in clip_spans(judged, *span[:2])
+                ]
+                outages[index] = replace(one, excluded=excluded_downtime(probed, parts))
         counted_until = _counted_until(counted, fresh_since, now)
         settled_until = _counted_until(timelines, fresh_since, now)
         _count(history, view, start, end, counted_until, settled_until, now)
@@ -223,7 +235,12 @@ def _lasting(timeline: Timeline, until: int, fresh_since: int) -> Timeline:
 def _view(
     config: ComponentConfig, timelines: Sequence[Timeline], starts_on: date, terms: TermsVersions
 ) -> SubscriptionView:
-    """The component as the SLA service sees a subscription, but without a price."""
+    """The component as the SLA service sees a subscription, but without a price. It has only the exclusions
+    that apply to all, even if a subscription has the component's id."""
+    timelines = [
+        replace(line, exclusions={id: one for id, one in line.exclusions.items() if one.applies_to("")})
+        for line in timelines
+    ]
     subscription = SubscriptionHistory(
         account="",
         subscription=config.id,
@@ -278,7 +295,7 @@ def _count(
         view = without_old_counts(view, changed_month)
         start = max(start, month_bounds(view, changed_month)[0])
     spans = availability_between(view, start, end)
-    shown = shown_spans(view, start, end) if view.uses.windows else spans
+    shown = shown_spans(view, start, end) if view.uses.windows or has_exclusions(view) else spans
     oldest = max(now.today - timedelta(days=DAYS - 1), view.subscription.starts_on)
     tomorrow = now.today + timedelta(days=1)
     days = {day: one for day, one in history.days.items() if oldest <= day < min(changed_on, tomorrow)}

@@ -1,8 +1,8 @@
 """The figures of a component's days, months and longer periods, under the base of the terms.
 
 A day shows all downtime. A month counts it as credits do: without what the terms' minimum and step of an
-outage leave out, and without standing windows. A component has no days out of service, so `whole_period`
-plays no part.
+outage leave out, and without standing windows and exclusions. A component has no days out of service, so
+`whole_period` plays no part.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from services.sla.projections.engine.findings import count_outages
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     EXCLUDED_STATES,
+    EXCUSED_STATES,
     UNMEASURED_STATES,
     Availability,
     Span,
@@ -32,9 +33,9 @@ from services.sla.projections.measures.periods import ends_period, period_bounds
 from services.sla.projections.measures.spans import join_equal
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.uptime import figures_between
-from services.status.site.model import Figure, Month, Quarter
+from services.status.site.model import ExcludedDowntime, Figure, Month, Quarter
 from shared import calendar
-from shared.terms.rules import LONGER_PERIODS
+from shared.terms.rules import LONGER_PERIODS, excluded_is_up
 from shared.terms.versions import TermsVersions
 
 
@@ -83,7 +84,11 @@ def without_windows(view: SubscriptionView) -> SubscriptionView:
 
 
 def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
-    """The availability with what really happened in standing windows, which only the SLA page announces."""
+    """The availability with what really happened under exclusions, and in standing windows, which only the
+    SLA page announces."""
+    if has_exclusions(view):
+        measured = {name: replace(timeline, exclusions={}) for name, timeline in view.targets.items()}
+        view = replace(view, targets=measured, cache={})
     spans = availability_between(view, start, end)
     if not view.uses.windows:
         return spans
@@ -93,6 +98,19 @@ def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
         for span in spans
         for part in (clip_spans(plain, *span[:2]) if span[2] in EXCLUDED_STATES else [span])
     )
+
+
+def has_exclusions(view: SubscriptionView) -> bool:
+    return any(timeline.exclusions for timeline in view.targets.values())
+
+
+def excluded_downtime(view: SubscriptionView, spans: list[Span]) -> ExcludedDowntime | None:
+    """How much downtime in `spans` is under the view's exclusions, and why. None if there is none."""
+    parts = [span for span in spans if span[2] in EXCUSED_STATES]
+    exclusions = (one for timeline in view.targets.values() for one in timeline.exclusions.values())
+    causes = {one.cause for one in exclusions if parts and clip_spans(parts, one.starts_at, one.ends_at)}
+    down_ms = sum(end - start for start, end, _ in parts)
+    return ExcludedDowntime(down_ms, tuple(sorted(causes))) if parts else None
 
 
 def decides_credits(terms: Terms, public_plans: Iterable[str]) -> bool:
@@ -116,12 +134,14 @@ def figure_between(view: SubscriptionView, spans: list[Span], month: date, start
     totals = dict.fromkeys(Availability, 0)
     for begins, ends, status in clip_spans(spans, start, end):
         totals[status] += ends - begins
+    excluded_ms, version = sum(totals[status] for status in EXCLUDED_STATES), view.terms_of(month)
     return Figure(
         sum(totals.values()),
-        sum(totals[status] for status in EXCLUDED_STATES),
+        excluded_ms,
         sum(totals[status] for status in UNMEASURED_STATES),
         sum(totals[status] for status in DOWN_STATES),
-        maintenance_rule(view.terms_of(month)).counts_as_up,
+        # The page explains this flag, which is needless while neither terms nor staff exclude anything.
+        excluded_is_up(version.terms.uptime) if excluded_ms else maintenance_rule(version).counts_as_up,
     )
 
 
@@ -138,9 +158,10 @@ def judge_month(
     ended before `settled` is over."""
     start, end = month_bounds(view, month)
     figure = figure_between(view, counted, month, start, min(end, until))
+    excluded = excluded_downtime(view, clip_spans(spans, start, min(end, until)))
     judged_by = view.terms_of(month)
     if (uptime := judged_by.terms.uptime) is None:
-        return Month(month, figure, None, None, settled >= end)
+        return Month(month, figure, None, None, settled >= end, excluded=excluded)
     all_of_it = figure if counted is spans else figure_between(view, spans, month, start, min(end, until))
     # As if it ended with this month, so that the present period is judged as far as it has come.
     so_far = replace(view.subscription, ends_on=calendar.next_month(calendar.month_of(today)))
@@ -171,6 +192,7 @@ def judge_month(
         can_recover=can_recover and not longer,
         by_requests=uptime.measure == "requests",
         has_windows=uptime.maintenance.windows is not None,
+        excluded=excluded,
     )
 
 

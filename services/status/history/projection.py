@@ -30,7 +30,7 @@ from garant.events import (
 from garant.events.codec import Undecodable, decode_configuration, decode_entry_with_event, decode_event
 from garant.events.origin import origin_of, remember_origin
 from garant.time import plausible_instant
-from services.sla.projections.measures.timeline import NEVER, extend_observation
+from services.sla.projections.measures.timeline import NEVER, Exclusion, extend_observation
 from services.status.alert_state.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.figures import decides_credits, first_month_needed
@@ -280,6 +280,12 @@ class PageProjection:
             done += 1
         del waiting[:done]
         return changed
+
+    def add_missing_exclusions(self, target: str, exclusions: dict[str, Exclusion]) -> None:
+        """Adds those of the exclusions whose ids the target does not have."""
+        if exclusions and exclusions.keys() - (line := self._history(target).timeline).exclusions.keys():
+            line.exclusions = exclusions | line.exclusions
+            self._mark_target(target, -NEVER)
 
     def _apply_configuration(self, key: bytes, data: bytes, timestamp_ms: int) -> bool:
         """Applies a record of probe.targets; one without data removes what `key` names."""

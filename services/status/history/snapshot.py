@@ -6,6 +6,7 @@ not used, and all events are read again.
 
 from __future__ import annotations
 
+import asyncio
 from hashlib import sha256
 from pathlib import Path
 
@@ -14,6 +15,8 @@ import structlog
 
 from garant.events.codec import encode_state, state_decoder
 from garant.events.terms_forms import LATEST_FORM
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.timeline import Exclusion
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig
 from shared.locations.monitors import find_lone_monitors
@@ -60,6 +63,23 @@ def _check_imports(state: ProjectionState) -> ProjectionState:
         if target.imported and not any(one.imported for one in target.timeline.corrections):
             raise ValueError("an earlier release has not marked imported history")
     return state
+
+
+async def restore_exclusions(projection: PageProjection, replica: JournalReplica) -> None:
+    """Adds the journal's exclusions that the snapshot lacks, and then waits until it is cancelled. An earlier
+    release that ran beside this one has skipped their events, and its snapshot does not show that."""
+
+    def read() -> dict[str, dict[str, Exclusion]]:
+        with replica.reading() as histories:  # every partition has every target
+            return (
+                {name: one.exclusions for name, one in histories[0].targets.items()} if 0 in histories else {}
+            )
+
+    while replica.problem:  # noqa: ASYNC110
+        await asyncio.sleep(1)
+    for target, exclusions in (await asyncio.to_thread(read)).items():
+        projection.add_missing_exclusions(target, exclusions)
+    await asyncio.Future()
 
 
 def encode_snapshot(state: ProjectionState) -> bytes:

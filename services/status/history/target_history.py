@@ -22,6 +22,7 @@ from garant.events import (
     RequestsCounted,
     TargetStateChanged,
 )
+from services.sla.projections.measures.exclusions import ExclusionEvent, check_exclusion, record_exclusion
 from services.sla.projections.measures.failed_requests import add_count, check_count
 from services.sla.projections.measures.timeline import (
     NEVER,
@@ -37,7 +38,7 @@ from shared.locations.monitors import REPEATS_STOPPED, find_lone_monitors
 Causes = tuple[FailureCause, ...]
 EventOfOneTarget = (
     TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled | RequestsCounted
-)
+) | ExclusionEvent
 
 _CAUSES = {
     "refused": FailureCause.REFUSED,
@@ -107,6 +108,8 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
         since = cancel_maintenance(line, event)
     elif isinstance(event, RequestsCounted) and check_count(event) is None:
         since = add_count(line, event)
+    elif isinstance(event, ExclusionEvent) and check_exclusion(line, event) is None:
+        since = record_exclusion(line, event)
     counted_since = line.counts[0].starts_at if line.counts else NEVER
     history.first_known = min(history.first_known, line.known_since, counted_since)
     return since

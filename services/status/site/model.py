@@ -103,6 +103,13 @@ class Figure(Struct, frozen=True):
         return format_percent(self.measured_ms, counted_ms) if counted_ms > 0 else None
 
 
+class ExcludedDowntime(Struct, frozen=True):
+    """Downtime that staff have excluded for all customers, and why."""
+
+    down_ms: int
+    causes: tuple[str, ...]
+
+
 class Day(Struct, frozen=True):
     """A local date. `over` is False for today; `corrected`: staff have corrected a part of it."""
 
@@ -148,6 +155,7 @@ class Month(Struct, frozen=True):
     """How the whole quarter or year was spent, in the month that has its verdict."""
     is_unconfirmed: bool = False
     """Whether the period is breached, and has downtime that only untrusted monitors have reported."""
+    excluded: ExcludedDowntime | None = None
 
 
 class ConditionChange(Struct, frozen=True):
@@ -169,7 +177,7 @@ class ConditionChange(Struct, frozen=True):
 
 class ComponentOutage(Struct, frozen=True):
     """A component was down from `starts_at` until `ends_at` (None: it still is). `down_ms` is its length so
-    far, without excluded time."""
+    far, without excluded maintenance, but with the part that staff have `excluded`."""
 
     id: str
     component: str
@@ -179,6 +187,7 @@ class ComponentOutage(Struct, frozen=True):
     causes: tuple[FailureCause, ...] = ()
     corrected: bool = False
     imported: bool = False
+    excluded: ExcludedDowntime | None = None
 
 
 class Correction(Struct, frozen=True, order=True):

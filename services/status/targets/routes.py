@@ -4,15 +4,18 @@ something, and correct what was measured."""
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterable
 from itertools import islice
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
+from msgspec.structs import asdict
 
 from garant.client.author import current_author
 from garant.client.status.targets import (
     Condition,
     CorrectionResponse,
+    ExclusionResponse,
     GroupResponse,
     LocationResponse,
     ProbingResponse,
@@ -24,6 +27,7 @@ from garant.client.status.targets import (
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import DowntimeCorrected, TargetConfigured
 from garant.time import MINUTE, Instant, format_instant
+from services.sla.projections.measures.timeline import Exclusion
 from services.status.history.projection import PageProjection
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.site.config import new_id
@@ -128,11 +132,12 @@ def target_routes(
 
     @routes.get("/targets/{target}")
     async def show(target: _TargetId) -> TargetDetailsResponse:
-        """A target with its uptime, outages and corrections."""
+        """A target with its uptime, outages, corrections and exclusions."""
         view, now = find(target), clock()
         history = views.history(target, now)
         known = projection.state.targets.get(target)
         counts = known.timeline.counts if known else []
+        exclusions = known.timeline.exclusions if known else {}
         details = {
             "confirm_down": view.settings and view.settings.confirm_down,
             "confirm_up": view.settings and view.settings.confirm_up,
@@ -145,6 +150,9 @@ def target_routes(
             ],
             "outages": history.outages,
             "corrections": known.corrections[::-1] if known else [],
+            "exclusions": [
+                describe_exclusion(*one) for one in sorted(exclusions.items(), key=lambda one: -one[1].at)
+            ],
             "imported": known and _imported_period(known.imported),
             "failed_requests": [*islice((one for one in reversed(counts) if one.failed), _RECENT_COUNTS)],
             "measured_by_requests": _measures_requests(projection.state.terms, now),
@@ -243,6 +251,11 @@ def target_routes(
 def request_author() -> str:
     """Who sent this request; "api" for a program that names nobody."""
     return current_author() or "api"
+
+
+def describe_exclusion(id: str, exclusion: Exclusion, warnings: Iterable[str] = ()) -> ExclusionResponse:
+    """An exclusion as staff see it, with its author and all its subscriptions."""
+    return ExclusionResponse.model_validate(asdict(exclusion) | {"exclusion": id, "warnings": [*warnings]})
 
 
 def _probed_fields(trial: Trial, before: TargetConfigured | None = None) -> dict[str, Any]:

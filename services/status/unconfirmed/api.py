@@ -56,7 +56,7 @@ def unconfirmed_routes(
                 monitors=sorted(one.monitors),
                 has_expired=watch.has_expired(one),
             )
-            for one in await watch.read_unconfirmed()
+            for one in await watch.read_unconfirmed(subscription)
             if one.target in targets or not (target or subscription)
         ]
 

@@ -17,7 +17,8 @@ from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import NEVER, Timeline, add_correction
-from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.history.target_history import TargetHistory
+from services.status.unconfirmed.downtime import ReportedSpan, leave_out_corrected
 from shared.requests.status.locations import CreditTotal
 
 
@@ -29,9 +30,7 @@ def rest_on_monitors(
     Only the corrections in `histories` count. So a total stays in doubt after its outage was corrected away,
     although the revision that takes it back has not reached billing yet."""
     reported = {span.target: span.starts_at for span in reversed(spans)}  # the first of each target
-    numbers = {one.partition for one in credits} & histories.keys()
-    timelines = {number: assume_up(histories[number], spans) for number in numbers}
-    caches: dict[int, dict[Any, Any]] = {number: {} for number in numbers}
+    shared: dict[object, tuple[Mapping[str, Timeline], dict[Any, Any]]] = {}
     for credit in credits:
         history = histories.get(credit.partition) or History()
         subscription = history.subscriptions.get(credit.subscription)
@@ -40,8 +39,14 @@ def rest_on_monitors(
         elif subscription is None or history.position < credit.offset:
             yield True  # billing asks again, when the replica has come that far
         else:
-            own = timelines[credit.partition], history.terms, caches[credit.partition]
-            view = SubscriptionView(copy_credits(subscription), *own)
+            view = SubscriptionView(copy_credits(subscription), history.targets, history.terms)
+            group = credit.partition, frozenset(all_targets(subscription)), view.own_exclusions
+            if group not in shared:
+                targets = {target: TargetHistory(view.timeline(target)) for target in group[1]}
+                own = (span for span in spans if span.target in targets)
+                doubtful = leave_out_corrected(own, targets, credit.subscription)
+                shared[group] = assume_up(history, list(doubtful)), {}
+            view = replace(view, targets=shared[group][0], cache=shared[group][1])
             since = min(reported[one] for one in all_targets(subscription) if one in reported)
             update_credits(view, since, subscription.evaluated_at)
             earned = {

@@ -11,7 +11,9 @@ from typing import NamedTuple
 from garant.time import HOUR
 from services.sla.figures.present_timelines import lasting_until
 from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.exclusions import excused_time
 from services.sla.projections.measures.spans import merge_overlaps, overlay
+from services.sla.projections.measures.timeline import NEVER
 from services.status.history.projection import ProjectionState
 from services.status.history.target_history import TargetHistory
 from shared.calendar import local_date
@@ -84,12 +86,14 @@ def _walk(
 
 
 def leave_out_corrected(
-    spans: Iterable[ReportedSpan], histories: Mapping[str, TargetHistory]
+    spans: Iterable[ReportedSpan], histories: Mapping[str, TargetHistory], subscription: str = ""
 ) -> Iterator[ReportedSpan]:
-    """The parts of the spans that no correction covers: nobody has confirmed or denied them."""
+    """The parts of the spans that no correction covers: nobody has confirmed or denied them. Time that is
+    excluded for all, or for the `subscription`, is left out too, because nothing depends on it."""
     for target, own in groupby(spans, attrgetter("target")):
-        corrections = histories[target].timeline.corrections
-        corrected = merge_overlaps((one.starts_at, one.ends_at) for one in corrections)
+        line = histories[target].timeline
+        excluded = excused_time(line, subscription, -NEVER, NEVER)
+        corrected = merge_overlaps([*excluded, *((one.starts_at, one.ends_at) for one in line.corrections)])
         for span in own:
             # Each confirmed outage has a correction, so a span must not look at all of them.
             first = bisect_right(corrected, span.starts_at, key=itemgetter(1))

@@ -49,7 +49,7 @@ def without_doubts(
     view = SubscriptionView(history.subscriptions[name], history.targets, history.terms)
     # Only the corrections in `history` count: a false alarm stays in doubt until the figures have lost it.
     targets = {target: TargetHistory(view.timeline(target)) for target in all_targets(view.subscription)}
-    unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), targets)
+    unconfirmed = leave_out_corrected((span for span in spans if span.target in targets), targets, name)
     accepted = merge_overlaps(_released_times(view, reviews))
     doubtful = [
         ReportedSpan(target, begins, ends, monitors)

@@ -164,9 +164,11 @@ class MonitorWatch:
                 components[config.id] = replace(components[config.id], months=months)
         return replace(site, components=components)
 
-    async def read_unconfirmed(self) -> list[ReportedSpan]:
-        """Returns the downtime that rests on monitors alone, and that nobody has confirmed or corrected."""
-        return list(leave_out_corrected(await self.read_spans(), self._projection.state.targets))
+    async def read_unconfirmed(self, subscription: str = "") -> list[ReportedSpan]:
+        """Returns the downtime that rests on monitors alone, and is not confirmed, corrected or excluded."""
+        return list(
+            leave_out_corrected(await self.read_spans(), self._projection.state.targets, subscription)
+        )
 
     def is_lasting(self, span: ReportedSpan) -> bool:
         """Whether the span is the latest part of an outage that goes on, or may go on."""

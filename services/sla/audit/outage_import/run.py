@@ -10,11 +10,11 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from garant.client import ServiceClient
-from garant.client.status.targets import IMPORT_CORRECTIONS
+from garant.client.status.targets import IMPORT_CORRECTIONS, ExclusionResponse
 from garant.errors import OperatorError
-from garant.events import DowntimeCorrected
+from garant.events import DowntimeCorrected, DowntimeExcluded, Event, ExclusionWithdrawn
 from garant.events.codec import Undecodable, decode_event, encode
-from garant.time import DAY, Instant, format_instant
+from garant.time import DAY, Instant, format_instant, parse_instant
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
 from services.sla.audit.outage_import.batches import divide_into_batches
@@ -82,12 +82,13 @@ def preview_import(
 
 
 def preview_correction(
-    settings: KafkaSettings, billing: ServiceClient, span: ObservedSpan, now: int
+    settings: KafkaSettings, billing: ServiceClient, span: ObservedSpan | Event, now: int
 ) -> CreditPreview:
-    """Returns the credits that would follow from a single correction. Raises like `preview_import`."""
+    """Returns the credits that would follow from one correction or event. Raises like `preview_import`."""
+    event = correction_event(span, now) if isinstance(span, ObservedSpan) else span
     _check_published(billing)
     with open_histories(settings) as histories:
-        preview = preview_on(histories, [correction_event(span, now)], now)
+        preview = preview_on(histories, [event], now)
     return mark_held(billing, preview)
 
 
@@ -116,6 +117,14 @@ def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
     """The correction as the projection sees it: who states it, and why, changes no credit."""
     times = Instant(span.starts_at), Instant(span.ends_at)
     return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at), batch=span.batch)
+
+
+def exclusion_event(target: str, one: ExclusionResponse, at: int, *, withdraws: bool = False) -> Event:
+    """The event that states or withdraws the exclusion, for a preview."""
+    if withdraws:
+        return ExclusionWithdrawn(one.exclusion, target, "", Instant(at))
+    times, only = (parse_instant(one.starts_at), parse_instant(one.ends_at)), tuple(one.subscriptions or ())
+    return DowntimeExcluded(one.exclusion, target, *times, one.cause, "", Instant(at), only or None)
 
 
 def _check_published(billing: ServiceClient) -> None:

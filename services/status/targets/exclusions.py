@@ -1,0 +1,137 @@
+"""The routes with which staff exclude downtime by its cause, and withdraw such an exclusion."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Iterable, Iterator
+
+from fastapi import APIRouter, Response
+from msgspec.structs import astuple
+
+from garant.client.status.targets import ExclusionResponse
+from garant.errors import Conflict, InvalidRequest, NotFound, OperatorError, Unavailable
+from garant.events import DowntimeExcluded, ExclusionWithdrawn, TargetsObserved
+from garant.terms import Terms
+from garant.time import DAY, HOUR, MINUTE, Instant
+from services.sla.figures.present_timelines import lasting_until
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.measures.timeline import Exclusion, Timeline, TimelineState, spans_between
+from services.sla.runtime.journal import OLD_RULES_REFUSAL, Journal, accepts_exclusions
+from services.status.history.conditions import public_id
+from services.status.history.projection import PageProjection, ProjectionState
+from services.status.publishing.event_publisher import EventPublisher, confirm_applied
+from services.status.targets.routes import describe_exclusion, request_author
+from services.status.targets.target_view import TargetViews
+from shared.calendar import local_date
+from shared.clock import Clock
+from shared.requests.status.targets import NewExclusion
+from shared.topics import UPTIME_CHANGES
+from shared.web.api import AnyId, IdempotencyKey
+
+
+def exclusion_routes(
+    projection: PageProjection,
+    views: TargetViews,
+    replica: JournalReplica,
+    journal: Journal,
+    events: EventPublisher,
+    clock: Clock,
+) -> APIRouter:
+    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    routes, in_turn = APIRouter(tags=["targets"]), events.in_turn(UPTIME_CHANGES)
+
+    def timeline(target: str) -> Timeline:
+        if views.find(target, clock()) is None:
+            raise NotFound(f"no target {target}; `garant target list` lists them")
+        return known.timeline if (known := projection.state.targets.get(target)) else Timeline()
+
+    async def check_rules() -> None:
+        for attempt in range(4):
+            try:
+                if await asyncio.to_thread(accepts_exclusions, journal):
+                    return
+            except OperatorError as error:
+                raise Unavailable(str(error)) from error
+            if attempt == 0:  # an upgraded SLA service shows its rules only once it has something to record
+                await events.publish(TargetsObserved((), Instant(clock())))
+            await asyncio.sleep(0.5)
+        raise Conflict(OLD_RULES_REFUSAL)
+
+    @routes.post("/targets/{target}/exclusions", status_code=201, dependencies=in_turn)
+    async def exclude(
+        target: AnyId, new: NewExclusion, response: Response, key: IdempotencyKey = None
+    ) -> ExclusionResponse:
+        """Excludes the target's downtime in a past interval. The measurement stays, and credits are computed
+        again at once. If the same exclusion is in force already, it is returned with status 200."""
+        line, now, state = timeline(target), clock(), projection.state
+        if not new.starts_at < new.ends_at <= now + MINUTE:
+            raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
+        terms = state.terms.on(local_date(new.starts_at, state.terms.zone)).terms
+        stated = Instant(new.starts_at), Instant(new.ends_at), _word_cause(new, terms)
+        only = new.subscriptions and tuple(sorted(set(new.subscriptions)))
+        id = public_id(target, key or secrets.token_hex())  # a counter would reveal others' exclusions
+        for name, old in line.exclusions.items():
+            is_same = (old.starts_at, old.ends_at, old.cause, old.subscriptions) == (*stated, only)
+            if is_same and (name == id or old.withdrawn_at is None):
+                response.status_code = 200
+                return describe_exclusion(name, old, ["exists"])
+        if id in line.exclusions:
+            raise Conflict(f"idempotency key {key!r} was used for another request; choose a new one")
+        if only:
+            await asyncio.to_thread(_check_subscriptions, replica, target, only)
+        await check_rules()
+        fields = *stated, request_author(), Instant(now), only
+        answer = describe_exclusion(id, Exclusion(*fields), _find_warnings(state, line, terms, new, now))
+        if not new.dry_run:
+            await events.publish(DowntimeExcluded(id, target, *fields))
+            await confirm_applied(lambda: id in timeline(target).exclusions)
+        return answer
+
+    @routes.post("/targets/{target}/exclusions/{exclusion}/withdrawal", status_code=201, dependencies=in_turn)
+    async def withdraw(target: AnyId, exclusion: AnyId, response: Response) -> ExclusionResponse:
+        """Withdraws an exclusion, so that its downtime counts again. A repeated request has status 200."""
+        if (old := timeline(target).exclusions.get(exclusion)) is None:
+            raise NotFound(f"{target} has no exclusion {exclusion}; `garant target exclusions` lists them")
+        response.status_code = 201 if old.withdrawn_at is None else 200
+        if old.withdrawn_at is None:
+            await check_rules()
+            await events.publish(ExclusionWithdrawn(exclusion, target, request_author(), Instant(clock())))
+            await confirm_applied(lambda: timeline(target).exclusions[exclusion] != old)
+        return describe_exclusion(exclusion, timeline(target).exclusions[exclusion])
+
+    return routes
+
+
+def _word_cause(new: NewExclusion, terms: Terms) -> str:
+    if new.clause and not any(new.clause in astuple(one.title) for one in terms.clauses):
+        titles = "; ".join(one.title.pick() for one in terms.clauses) or "none"
+        raise InvalidRequest(f"clause: the terms of that day have no such clause. They have: {titles}")
+    if not 0 < len(cause := ": ".join(filter(None, (new.clause, new.cause)))) <= 1_000:
+        raise InvalidRequest("cause: choose a clause or write the cause, in at most 1,000 characters in all")
+    return cause
+
+
+def _check_subscriptions(replica: JournalReplica, target: str, names: Iterable[str]) -> None:
+    with replica.reading(patience_s=5) as histories:
+        for name in names:
+            found = [one.subscriptions[name] for one in histories.values() if name in one.subscriptions]
+            if not any(target in all_targets(one) for one in found):
+                why = f"has never used {target}" if found else "is not known to the SLA service"
+                raise InvalidRequest(f"subscriptions: {name} {why}; `garant subscription list` lists them")
+
+
+def _find_warnings(
+    state: ProjectionState, line: Timeline, terms: Terms, new: NewExclusion, now: int
+) -> Iterator[str]:
+    start, end = new.starts_at, new.ends_at
+    bridge_ms = state.terms.bridge_hours(local_date(start, state.terms.zone)) * HOUR
+    states = {span[2] for span in spans_between(lasting_until(line, now), start, end, lambda _: bridge_ms)}
+    has_failed = any(one.failed and one.starts_at < end and start < one.ends_at for one in line.counts)
+    if TimelineState.DOWN not in states and not has_failed and start > now - 366 * DAY:  # older is forgotten
+        yield "no_downtime"
+    if not terms.clauses and not terms.binding_url:
+        yield "no_clauses"
+    if not any(one.timeline.exclusions for one in state.targets.values()):
+        yield "first"
