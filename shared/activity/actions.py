@@ -61,6 +61,8 @@ _CAUSES = {
     "target.changed": ["PUT /targets/{}"],
     "target.removed": ["DELETE /targets/{}"],
     "target.corrected": ["POST /targets/{}/corrections", "DowntimeCorrected"],
+    "target.excluded": ["POST /targets/{}/exclusions", "DowntimeExcluded"],
+    "target.exclusion_withdrawn": ["POST /targets/{}/exclusions/{}/withdrawal", "ExclusionWithdrawn"],
     "target.imported": ["POST /imported-corrections"],
     "target.measured": ["TargetStateChanged", "TargetObserved", "TargetsObserved", "RequestsCounted"],
     "location.added": ["POST /locations"],
