@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 
 import click
@@ -15,6 +16,7 @@ from garant.client import BILLING
 from garant.client.billing.credits import (
     CLAIM_CREDIT,
     DECLINE_CREDITS,
+    GET_CREDIT,
     LIST_CLAIMS,
     LIST_CREDITS,
     LIST_HELD_CREDITS,
@@ -26,6 +28,7 @@ from garant.client.billing.credits import (
     RELEASE_CREDITS,
     RESOLVE_QUARANTINED,
     SETTLE_CREDIT,
+    UNDO_SETTLEMENT,
     CreditResponse,
     HeldCreditResponse,
 )
@@ -35,6 +38,7 @@ from garant.errors import OperatorError
 from garant.money import format_amount, parse_amount
 
 _REVIEWS = {
+    "claim": "approve the claim with `garant credit release`, or refuse it with `garant credit decline`.",
     "unmeasured": "the credit would be smaller had the unmeasured time been up. `garant explain CREDIT` "
     "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
     "unconfirmed": "the credit would be smaller without outages that only another monitor has reported. "
@@ -221,17 +225,17 @@ def release_all_credits(
 ) -> None:
     """Release many held credits at once, such as those of one outage.
 
-    Nothing is released unless --amount is exactly their total.
+    Nothing is released unless --amount is exactly their total. Claims that await approval are left out.
     """
     held = [
         row
         for row in BILLING.read_all(LIST_HELD_CREDITS)
         if match in row.credit and (currency is None or currency.upper() == row.currency)
     ]
-    if not held:
+    _explain_reviews(held)
+    if not (held := [row for row in held if row.review != "claim"]):
         click.echo("nothing to release; see `garant credit held`")
         return
-    _explain_reviews(held)
     currencies = sorted({row.currency for row in held})
     if len(currencies) > 1:
         raise OperatorError(f"credits in {', '.join(currencies)} are held; choose one with --currency")
@@ -249,7 +253,8 @@ def release_all_credits(
     click.echo(f"released: {released} of {len(held)}")
     if released < len(held):
         raise OperatorError(
-            "the others have changed meanwhile, or this key released them before; see `garant credit held`"
+            "the others have changed meanwhile, have a waiting claim, or this key released them before; "
+            "see `garant credit held`"
         )
 
 
@@ -287,6 +292,27 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body)
     click.echo(f"settled: {amount} of {credit}")
+
+
+@app.command("undo-settlement")
+@click.argument("credit")
+@click.argument("entry", type=int)
+@click.option("--reason", required=True, help="Why it is undone. The customer reads this.")
+@author_option
+@click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
+def undo_settlement(yes: bool, **body: str | int) -> None:
+    """Undo a settlement by hand.
+
+    ENTRY is its number in `garant credit ledger`.
+    """
+    record = BILLING.call(GET_CREDIT, body["credit"])
+    for one in (one for one in record.undoable if one.sequence == body["entry"]):
+        debtor, amount = "You owe" if one.amount[0] == "-" else "The customer owes", one.amount.lstrip("-")
+        click.echo(f"{debtor} {one.currency} {amount} again. The customer reads the reason in the portal.")
+        if sys.stdin.isatty() and not yes:
+            click.confirm("Undo the settlement?", abort=True)
+    BILLING.call(UNDO_SETTLEMENT, body=body)
+    click.echo(f"undone: entry {body['entry']} of {record.credit}")
 
 
 @app.command("transfers")
@@ -331,7 +357,7 @@ def list_unsettled_credits(as_json: bool) -> None:
     """
     pages = list(BILLING.read_pages(LIST_UNSETTLED))
     credits = [row for page in pages for row in page.credits]
-    credits.sort(key=lambda row: row.reason != "over-limit")
+    credits.sort(key=lambda row: row.reason not in ("over-limit", "claim"))
     invoices = [row for page in pages for row in page.invoices_after_end]
     if as_json:
         print_json({"credits": credits, "invoices_after_end": invoices})

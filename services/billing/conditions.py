@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sqlalchemy import Engine
+from sqlalchemy import Engine, select
 
 from garant.client.conditions import ConditionCase
 from garant.money import format_amount
 from garant.time import HOUR
+from services.billing.credits.sums import HELD_CREDITS
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
@@ -44,6 +45,8 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, local_date(clock(), rules.zone)):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
+        if claims := connection.scalars(select(HELD_CREDITS.c.entry).filter_by(review="claim")).all():
+            found.append(("claims_waiting", ConditionCase(value=len(claims), stage=max(claims))))
         outdated, latest_at = count_outdated(connection)
         if outdated:  # staff are told again when others join them, but once an hour at most
             found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))

@@ -66,7 +66,8 @@ def list_figures(
     """The parts of `read_ledger_figures`, each after the id of its subscription."""
     for one in unsettled:
         yield one.subscription, ("unsettled", "", len(one.credits) + len(one.invoices_after_end))
-    for held in list_held_credits(connection, among=among):
+    # Waiting claims are routine work with a condition of their own, and must not raise the alert for holds.
+    for held in (one for one in list_held_credits(connection, among=among) if one.review != "claim"):
         yield held.subscription, ("held", held.currency, held.amount)
         yield held.subscription, ("held_at", "", held.held_at)
     for name, credits, condition in (

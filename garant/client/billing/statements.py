@@ -57,6 +57,7 @@ class StatementCredit(Answer):
         description="Whether the total is not approved yet, such as when the credit is on hold or revisions "
         "are missing"
     )
+    awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
     revisions: list[CreditRevision]
     parts: list[CreditPart]
     calculation: dict[str, Any] = Field(default={}, exclude=True)

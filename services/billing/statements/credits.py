@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any
 
+from msgspec.structs import replace
+
 from garant.client.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from shared.calendar import local_date, month_of
@@ -46,7 +48,11 @@ def list_credits(
                     is_of_month=is_of_month,
                     currency=balance.currency,
                     total=balance.granted,
-                    is_under_review=is_under_review(balance),
+                    # A claim casts no doubt on the amount, and so does not outdate a statement that was sent.
+                    is_under_review=is_under_review(
+                        replace(balance, review=None) if balance.review == "claim" else balance
+                    ),
+                    awaits_approval=balance.awaits_approval,
                     revisions=revisions,
                     parts=[*_used_parts(its), *_parts_left(balance, today)],
                 )

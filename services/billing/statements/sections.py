@@ -268,6 +268,8 @@ class _Writer:
             key = {"deducted": "taken_back", "settled": "offset"}.get(key, key)
         elif part.outcome == "claimable" and part.claim_until is None:
             key = "claimable_any_time"
+        elif part.outcome == "under-review" and credit.awaits_approval:
+            key = "awaits_approval"
         if key == "open" and credit.subscription in self._statement.ending:
             key = "open_at_end"
         day = self._locale.day(part.claim_until) if part.claim_until else ""

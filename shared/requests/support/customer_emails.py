@@ -46,7 +46,7 @@ class AnnouncedCredit(BaseModel):
         min_length=len(LANGUAGES), description="What it is for, in each language"
     )
     currency: str = Field(pattern="^[A-Z]{3}$")
-    total: _Hundredths | None = Field(description="Null where it must be claimed, and is under review")
+    total: _Hundredths | None = Field(description="Null while the credit or its claim is under review")
     approved_before: _Hundredths = 0
     must_be_claimed: bool = False
     claim_until: date | None = None

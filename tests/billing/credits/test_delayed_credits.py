@@ -13,6 +13,7 @@ from garant.time import DAY, parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.conditions import find_conditions
 from services.billing.credits.balances import CreditBalance
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
 from services.billing.invoices.store import read_document
 from services.billing.tables import ledger_entries, write_offs
@@ -263,3 +264,16 @@ def test_old_write_offs_are_not_read_again_while_nothing_changes(billing, rules)
     event.listen(billing.engine, "before_cursor_execute", lambda *call: queries.append(call[2]))
     assert find_conditions(billing.engine, rules, None, billing.clock) == found
     assert not [query for query in queries if "FROM ledger_entries" in query]
+
+
+def test_a_claim_does_not_lapse_while_it_awaits_approval(billing, rules):
+    billing.book(credit("30.00", claim={"until": None}, **LOST))
+    record_claim(billing.engine, "S-1", Claim(CREDIT, "anna"), "C-1", rules.zone, billing.clock, review=True)
+    billing.issue("2025-12-01", rules)
+    billing.clock.now += 90 * DAY
+    assert refunds(billing, rules) == []
+    assert [name for name, _ in find_conditions(billing.engine, rules, None, billing.clock)] == [
+        "claims_waiting"
+    ]
+    billing.release()
+    assert refunds(billing, rules) == ["30.00"]

@@ -12,6 +12,8 @@ from services.billing.transfers.store import count_to_deduct
 from tests.billing.credits.test_claim_review import differences
 from tests.billing.helper import CREDIT, ON_BOTH, credit, lines
 from tests.billing.restores import Restorable
+from tests.billing.transfers.test_credits_only import program  # noqa: F401
+from tests.commands.helper import garant
 
 
 def undo(http, entry):
@@ -69,3 +71,14 @@ def test_a_restore_keeps_the_undoing_with_its_reason_and_author(billing, http):
     assert (billing.open_amounts(), undoable(http), differences(billing)) == ({CREDIT: "10.00"}, [], [])
     plan_transfers(billing.engine, billing.clock)
     assert billing.read(count_to_deduct)[0] == 1
+
+
+def test_the_command_names_the_effect_and_is_logged_once(billing, http, program):  # noqa: F811
+    billing.start()
+    billing.book(credit("10.00"))
+    billing.settle(CREDIT, "10.00")
+    command = "credit", "undo-settlement", CREDIT, "2", "--reason", "Wrong customer"
+    assert "You owe CHF 10.00 again. The customer reads" in garant(*command)
+    garant(*command)
+    assert billing.open_amounts() == {CREDIT: "10.00"}
+    assert http.get("/activity").text.count("credit.settlement_undone") == 1

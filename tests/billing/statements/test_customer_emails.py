@@ -16,6 +16,7 @@ from garant.events import CreditApproved
 from garant.time import MINUTE
 from services.billing import metrics
 from services.billing.app import serve
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.email_queue import queue_credits
 from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
 from services.billing.runtime.clock_jumps import check_clock
@@ -309,6 +310,20 @@ async def test_a_credit_that_must_be_claimed_says_by_when_and_how(post, billing,
     assert "il 30 dicembre 2026" in emails["it"]
     billing.claim(NOVEMBER)
     assert len(await post.send()) == (4 if amount == "10.00" else 0)
+
+
+async def test_a_waiting_claim_is_acknowledged_without_a_promise(post, billing):
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11", claim={"until": "2026-12-30"}))
+    await post.send()
+    record_claim(billing.engine, "S-1", Claim(NOVEMBER, "anna"), "C-1", "UTC", billing.clock, review=True)
+    text = words((await post.send())["C-1"])
+    assert "we have received your claim" in text
+    assert "Status: Claim received, awaiting approval" in text
+    assert "deducted" not in text
+    billing.release(NOVEMBER)
+    assert "Status: Approved" in words((await post.send())["C-1"])
 
 
 async def test_no_credit_is_told_that_is_history_or_came_to_nothing(post, billing):

@@ -58,7 +58,7 @@ def review_routes(
         shown = cut(next_ones, page, lambda one: one.subscription)
         credits = [credit for one in shown for credit in one.credits]
         return {
-            "credits": sorted(credits, key=lambda credit: credit.reason != "over-limit"),
+            "credits": sorted(credits, key=lambda credit: credit.reason not in ("over-limit", "claim")),
             "invoices_after_end": [invoice for one in shown for invoice in one.invoices_after_end],
         }
 

@@ -131,7 +131,7 @@ def _without_history(connection: Connection, subscriptions: Sequence[str], zone:
 def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
     """A held credit that must be claimed is: its last day does not wait for the release."""
     is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
-    return not (balance.incomplete or balance.held or is_lost)
+    return balance.awaits_approval or not (balance.incomplete or balance.held or is_lost)
 
 
 def _announce(
