@@ -33,6 +33,7 @@ _CAUSES = {
     "credit.declined": ["POST /declines"],
     "credit.given": ["POST /goodwill"],
     "credit.withdrawn": ["POST /goodwill/withdrawals"],
+    "credit.reinstated": ["POST /declines/withdrawals"],
     "credit.shared": ["PUT /credits/{}/link"],
     "credit.unshared": ["DELETE /credits/{}/link"],
     "credit.retried": ["POST /transfers/retry"],

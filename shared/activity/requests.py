@@ -33,6 +33,7 @@ _LISTS = {
     "POST /goodwill/withdrawals": "credits",
     "POST /releases": "credits",
     "POST /declines": "credits",
+    "POST /declines/withdrawals": "credits",
     "POST /customer-emails/outdated-statements/send": "statements",
     "POST /customer-emails/outdated-statements/dismiss": "statements",
     "POST /imports": "rows",

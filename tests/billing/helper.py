@@ -30,6 +30,7 @@ from garant.money import format_amount, parse_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
+from services.billing.credits.holds.store import decide_declines
 from services.billing.credits.ledger import book_credit, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules
@@ -133,6 +134,12 @@ class Billing:
     ) -> bool:
         claim = Claim(credit, "anna", date.fromisoformat(on) if on else None, "T-000812", reason)
         return record_claim(self.engine, credit.split("/")[0], claim, key, RULES.zone, self.clock)
+
+    def decline(self, credit: str = CREDIT, reason: str = "Overdue invoices") -> bool:
+        return bool(decide_declines(self.engine, {credit: None}, "anna", reason, self.clock))
+
+    def reinstate(self, credit: str = CREDIT) -> bool:
+        return self.decline(credit, "")
 
     def open_amounts(self, subscription: str = "S-1") -> dict[str, str]:
         """What is open of each credit."""

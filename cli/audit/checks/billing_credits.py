@@ -7,6 +7,7 @@ The topic is read first: the database has every event on it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import zip_longest
 from typing import NamedTuple
 
 from sqlalchemy import Engine, select
@@ -18,7 +19,7 @@ from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_billing_event
 from garant.events.origin import ORIGIN, parse_origin
 from garant.money import Amount, format_amount
-from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.balances import DECLINE, PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import CREDIT_OUTBOX, credit_events, credit_outbox, ledger_entries
 from shared.database import read_transaction
@@ -127,6 +128,7 @@ def _compare_ledger(stored: Mapping[int, _Stored], entries: Iterable[LedgerEntry
         yield from _compare_uses(settled, uses)
         yield from _compare_goodwill(approved, of_credit)
         yield from _compare_approvals(approved, of_credit)
+        yield from _compare_declines(approved, of_credit)
 
 
 def _compare_goodwill(
@@ -147,6 +149,22 @@ def _compare_goodwill(
     for one in booked.values():
         about = f"credit {one.credit}, revision {one.revision}"
         yield Difference("unpublished-entry", f"unpublished-entry:ledger/{one.sequence}", about)
+
+
+def _compare_declines(
+    events: Mapping[int, CreditApproved], entries: list[LedgerEntry]
+) -> Iterator[Difference]:
+    """Each change of a decline has one event, in the same order and with its amount, reason and author."""
+    decisions = [(n, by) for n, one in events.items() if (by := one.decision) and by.kind == DECLINE]
+    changes, declined = [one for one in entries if one.decline_reason is not None], 0
+    for (number, by), entry in zip_longest(decisions, changes[: len(decisions)]):
+        declined -= entry.amount if entry else 0
+        if not entry or (declined, entry.note, entry.author or "") != (by.amount, by.reason, by.author):
+            about = _describe_event(events[number])
+            yield _of_outbox("unbooked-billing-event", number, about, "the ledger has no such decline")
+    for entry in changes[len(decisions) :]:
+        about = f"credit {entry.credit}, decline of {format_amount(-entry.amount)}"
+        yield Difference("unpublished-entry", f"unpublished-entry:ledger/{entry.sequence}", about)
 
 
 def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) -> Iterator[Difference]:
@@ -172,9 +190,11 @@ def _compare_approvals(
     claimed."""
     revisions = {one.revision: one for one in entries if one.kind == "credit"}
     balances = compute_balances(revisions.values())
-    approved = 0
+    approved = declined = 0
     for number, event in events.items():
         approved += event.amount
+        if event.decision and event.decision.kind == DECLINE:
+            declined = event.decision.amount
         entry = revisions.get(event.revision)
         if entry is None or (entry.account, entry.currency) != (event.account, event.currency):
             detail = "the ledger has no such revision"
@@ -182,10 +202,10 @@ def _compare_approvals(
             continue  # the event only records a decision
         elif entry.needs_claim and balances[0].was_automatic and event.amount < 0 <= approved == event.total:
             continue  # the approval was withdrawn, because the credit needed a claim again
-        elif not entry.total == event.total == approved:
+        elif not (entry.total or 0) - declined == event.total == approved:
             detail = (
                 f"total is {format_amount(event.total)}, and {format_amount(approved)} by the approved "
-                f"amounts; by the ledger {format_amount(entry.total or 0)}"
+                f"amounts; by the ledger {format_amount((entry.total or 0) - declined)}"
             )
         elif balances[0].is_unclaimed and not balances[0].was_automatic:
             detail = "the ledger has no claim of this credit"
@@ -197,7 +217,8 @@ def _compare_approvals(
     for balance in (one for one in balances if not one.is_unclaimed):
         last = revisions[max(balance.revisions)]
         is_approved = any(one.amount and one.revision >= max(balance.revisions) for one in events.values())
-        if not (is_approved or balance.needs_release or balance.incomplete or approved == balance.granted):
+        is_decided = is_approved or approved + declined == balance.granted
+        if not (is_decided or balance.needs_release or balance.incomplete):
             about = f"credit {last.credit}, revision {last.revision}"
             detail = f"{format_amount(approved)} of {format_amount(balance.granted)} is approved"
             yield Difference("unpublished-entry", f"unpublished-entry:ledger/{last.sequence}", about, detail)

@@ -29,7 +29,7 @@ class CreditResponse(Answer):
     status: CreditStatus = Field(
         description="held: staff must release the credit. open: the next invoice deducts it. deducted: no "
         "amount remains. claimable: the customer must claim it first. expired: the last day for the claim "
-        "has passed. written-off: no amount remains, and some or all of the credit was forfeited"
+        "has passed. written-off: no amount remains, and some or all of the credit was forfeited or declined"
     )
     account: str
     subscription: str
@@ -63,6 +63,8 @@ class CreditResponse(Answer):
         description="Whether the unused part of the credit is written off when the subscription ends",
     )
     written_off: MoneyText = "0.00"
+    declined: MoneyText = Field(default="0.00", description="The part of `written_off` that staff declined")
+    decline_reason: str | None = Field(default=None, description="Set while a decline stands")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
 
 
@@ -88,6 +90,7 @@ class LedgerEntryResponse(Answer):
         description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
     )
     is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
+    decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 
 class HeldCreditResponse(Answer):
@@ -275,6 +278,7 @@ DECLINE_CREDITS = Endpoint("POST", "/declines", DeclinedResponse)
 GIVE_GOODWILL = Endpoint("POST", "/goodwill", GoodwillResponse)
 WITHDRAW_GOODWILL = Endpoint("POST", "/goodwill/withdrawals", GoodwillResponse)
 SUM_GOODWILL = Endpoint("GET", "/goodwill", GoodwillSums)
+WITHDRAW_DECLINES = Endpoint("POST", "/declines/withdrawals", DeclinedResponse)
 PREVIEW_LIMITS = Endpoint("POST", "/credit-limits/preview", LimitPreviewResponse)
 CREATE_CREDIT_LINK = Endpoint("PUT", "/credits/{credit}/link", LinkResponse)
 END_CREDIT_LINK = Endpoint("DELETE", "/credits/{credit}/link", NoneType)

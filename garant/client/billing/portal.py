@@ -72,6 +72,8 @@ class OwnCredit(Answer):
     forfeits: bool
     needs_release: bool = Field(default=False, description="Whether staff must still approve the credit")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
+    declined: MoneyText = "0.00"
+    decline_reason: str | None = Field(default=None, description="Set while a decline stands")
 
 
 class OwnEntry(Answer):
@@ -90,6 +92,7 @@ class OwnEntry(Answer):
         description="The number of the invoice on which another billing system deducted the amount"
     )
     is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
+    decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 
 class OwnCreditRecord(OwnCredit):

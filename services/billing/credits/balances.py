@@ -28,15 +28,18 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - write-off: staff declined a credit, or it was forfeited when the subscription ended. A positive amount
   reverses a write-off.
 """
-ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "claim"]
+ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "claim", "declined"]
 """Why a credit is held for a person's review, whatever its amount:
 
 - unmeasured: the credit would be smaller if the unmeasured time in its period counted as uptime.
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
 - restated: the rules have changed and now give different revisions. The new total waits in quarantine.
+- declined: the credit has risen since staff declined it. A release pays only the increase.
 - claim: the customer's claim awaits approval, and no other reason applies.
 """
+DECLINE = "decline"
+"""The `kind` of a `CreditDecision` that declines a credit, or takes that back."""
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
 RESTORED = "restored/"
@@ -88,6 +91,10 @@ class LedgerEntry(Struct, frozen=True):
     """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
     has_claim_hold: bool = False
     settlement_key: str | None = None
+    decline_reason: str | None = None
+    """Set if this write-off changes how much is declined. It is empty if the decline is taken back."""
+    is_early: bool = False
+    """Whether this decline belongs to a credit that a restore has not finished booking."""
 
     @property
     def is_undo(self) -> bool:
@@ -145,12 +152,22 @@ class CreditBalance(Struct, frozen=True):
     """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it. Only
     `read_with_owed` fills it in."""
     has_claim_hold: bool = False
+    declined: Amount = Amount(0)
+    """The amount that staff have declined. It is not part of `written_off`, which an invoice may deduct."""
+    decline_reason: str | None = None
+    """The reason while a decline stands, even if the credit has since fallen so far that `declined` is 0."""
+    is_restoring: bool = False
+
+    @property
+    def payable(self) -> Amount:
+        """The granted amount without the declined part."""
+        return Amount(self.granted - self.declined)
 
     @property
     def open(self) -> Amount:
         """The amount that is still to be settled. The next invoice deducts a positive amount. A negative
         amount means that the customer got too much, which is to be taken back."""
-        return Amount(self.granted - self.used - self.settled - self.written_off - self.claimable)
+        return Amount(self.payable - self.used - self.settled - self.written_off - self.claimable)
 
     @property
     def open_at_end(self) -> Amount:
@@ -161,7 +178,7 @@ class CreditBalance(Struct, frozen=True):
     def is_unclaimed(self) -> bool:
         """Whether the credit is waiting for the customer's claim. An amount that was deducted before the
         credit needed a claim stays deducted."""
-        gone = self.used + self.settled + self.written_off
+        gone = self.used + self.settled + self.written_off + self.declined
         return self.needs_claim and not self.claimed and (not gone or self.granted > gone)
 
     @property
@@ -173,7 +190,7 @@ class CreditBalance(Struct, frozen=True):
     @property
     def claimable(self) -> Amount:
         """The amount that the customer has to claim before an invoice can deduct it."""
-        return Amount(self.granted - self.used - self.settled - self.written_off if self.is_unclaimed else 0)
+        return Amount(self.payable - self.used - self.settled - self.written_off if self.is_unclaimed else 0)
 
     def is_late(self, day: date) -> bool:
         """Whether a claim made on the local date `day` misses the credit's deadline."""
@@ -184,7 +201,7 @@ class CreditBalance(Struct, frozen=True):
         """Whether revisions of the credit are missing, or their amounts do not add up to the total in the
         last revision. Invoices neither deduct an incomplete credit nor take it back."""
         every_revision = tuple(range(1, len(self.revisions) + 1))
-        return self.revisions != every_revision or self.granted != self.last_total
+        return self.revisions != every_revision or self.granted != self.last_total or self.is_restoring
 
     @property
     def needs_release(self) -> bool:
@@ -216,7 +233,7 @@ class CreditBalance(Struct, frozen=True):
             return "claimable"
         if self.open:
             return "held" if self.held else "open"
-        return "written-off" if self.written_off else "deducted"
+        return "written-off" if self.written_off or self.declined else "deducted"
 
     def status_on(self, today: date) -> CreditStatus:
         return "expired" if self.claimable and self.is_late(today) else self.status
@@ -234,6 +251,9 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
             balances[key] = _add_revision(before, entry)
         elif before is None:
             raise ValueError(f"ledger entry {entry.sequence} uses {entry.credit}, which was never booked")
+        elif entry.decline_reason is not None:
+            left, why = Amount(before.declined - entry.amount), entry.decline_reason or None
+            balances[key] = replace(before, declined=left, decline_reason=why, is_restoring=entry.is_early)
         elif entry.kind == "write-off":
             balances[key] = replace(before, written_off=Amount(before.written_off - entry.amount))
         elif entry.kind == "settlement":

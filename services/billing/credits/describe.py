@@ -12,4 +12,5 @@ from services.billing.credits.balances import CreditBalance
 def credit_fields(balance: CreditBalance, today: date) -> dict[str, Any]:
     """The fields of a `CreditResponse` on the local date `today`."""
     fields = {name: getattr(balance, name) for name in CreditResponse.model_fields}
+    fields["written_off"] += balance.declined  # so that the amounts add up for programs of earlier releases
     return fields | {"status": balance.status_on(today)}

@@ -34,8 +34,8 @@ def publish_approved(
     While a credit is held or unclaimed, only decreases are published. A decrease must not wait, because it
     can free room under a cap for another credit, and the approved credits would then exceed the cap. If a new
     revision makes an approved credit require a claim, the approved amount falls to the amount that was
-    deducted already. Nothing is published for a credit that is incomplete or declined, or that has always
-    been waiting for a claim.
+    deducted already. Nothing is published for a credit that is incomplete, was written off as unpromised, or
+    has always been waiting for a claim.
 
     After a database restore, billing books some revisions a second time. Nothing is published for a revision
     that was approved before the restore.
@@ -65,7 +65,7 @@ def publish_all_approved(
         total = before = sum(one.amount for one in earlier)
         if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
             is_waiting = balance.is_unclaimed or balance.held
-            total = min(before, balance.granted - balance.claimable) if is_waiting else balance.granted
+            total = min(before, balance.payable - balance.claimable) if is_waiting else balance.payable
         if total != before or decision:
             event = CreditApproved(
                 account=balance.account,

@@ -49,6 +49,7 @@ from services.billing.credits.quarantine import quarantine_credit, resolve_quara
 from services.billing.credits.restated import RESTATED, find_restated, hold_restated
 from services.billing.credits.restored_events import book_restored_events
 from services.billing.credits.write_offs.amounts import plan_reversals
+from services.billing.credits.write_offs.declines import IS_DECLINE, adjust_declines, lower_decline
 from services.billing.credits.write_offs.entries import book_write_offs, find_written_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
@@ -126,8 +127,11 @@ IS_CLAIMED = (
 )
 """The SQL condition that a ledger entry belongs to a credit with an accepted claim."""
 
+_is_decline = and_(write_offs.c.entry.is_not(None), IS_DECLINE)
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
+    "decline_reason": case((_is_decline, ledger_entries.c.note)),
+    "is_early": and_(_is_decline, ledger_entries.c.credit.in_(select(unbooked_events.c.credit))),
     "held": IS_HELD,
     "has_claim_hold": HAS_CLAIM_HOLD,
     "review": case((NEEDS_REVIEW, credit_reviews.c.reason), (HAS_CLAIM_HOLD, "claim")),
@@ -236,7 +240,7 @@ def book_credits(
     The results are the same as if the revisions were booked one by one.
 
     The number of SQL statements does not grow with the size of the batch. Only revisions that are quarantined
-    or restated, have restored events, or reverse a write-off need statements of their own.
+    or restated, have restored events, or change a write-off need statements of their own.
 
     The Kafka consumer's `offsets` are stored in the same transaction. A restore uses them to detect that the
     database has credits that Kafka has lost.
@@ -248,6 +252,8 @@ def book_credits(
         restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
         singly = restored | {one.credit.credit for one in received if is_restatement(one.credit)}
         singly.update(find_restated(connection, [one.credit for one in received]))
+        in_batch = ledger_entries.c.credit.in_([one.credit.credit for one in received])
+        singly.update(connection.scalars(select(ledger_entries.c.credit).where(in_batch, IS_DECLINE)))
         for is_single, group in groupby(received, lambda one: one.credit.credit in singly):
             if is_single:
                 results += [
@@ -308,6 +314,7 @@ def book_decided(connection: Connection, revisions: Sequence[ReceivedCredit], li
         for decision, group in groupby(revisions[start : start + MAX_IN_QUERY], lambda one: one.decision):
             assert decision is not None  # noqa: S101 - all goodwill has one
             _, balances = _book(connection, list(group), decision.at, limits)
+            balances = [lower_decline(connection, one, -one.open, decision.at) for one in balances]
             publish_all_approved(connection, balances, partial(Instant, decision.at), decision)
             book_write_offs(connection, plan_reversals(balances), decision.at)
 
@@ -324,6 +331,7 @@ def book_restored(
     has_events = connection.scalar(_RESTORED, {"credits": [received.credit.credit]})
     apply_claims(connection, balances, now, limits.review_claims and not has_events)
     is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
+    adjust_declines(connection, read_entries(connection, received.credit.subscription), now)
     publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
     return "booked" if is_approved else result
 
@@ -359,6 +367,9 @@ def _book(
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
             values = _entry_values(credit, now) | read_conditions(credit)
+            for before in compute_balances(of_credit) if review != "unpromised" else ():
+                if before.decline_reason and (credit.amount > 0 or before.review == "declined"):
+                    review = "declined"
             of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
             new.append((one, check, review))
@@ -380,6 +391,7 @@ def reverse_write_offs(connection: Connection, subscription: str, now: Instant) 
     """Reverses the part of each write-off that is too high because its credit was lowered or deducted
     afterwards. Call this in the transaction that lowers or deducts the credit, or the customer would appear
     to owe the difference."""
+    adjust_declines(connection, read_entries(connection, subscription), now)
     balances = compute_balances(read_entries(connection, subscription))
     book_write_offs(connection, plan_reversals(balances), now)
 

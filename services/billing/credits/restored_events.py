@@ -15,9 +15,10 @@ from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
-from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
+from services.billing.credits.balances import DECLINE, OFFSET_NOTE, PRICE, RESTORED
 from services.billing.credits.claims.coverage import hold_revision
 from services.billing.credits.restated import is_restated
+from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claim_holds,
@@ -69,6 +70,8 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
     if not revision and split_credit(credit)[0] != PRICE:
         return False
     events = [decode_billing_event(row.event.encode()) for row in waiting]
+    for row, event in zip(waiting, events, strict=True):
+        restore_decline(connection, event, row.sequence)
     is_ahead = any(isinstance(one, CreditApproved) and one.revision > revision for one in events)
     if is_ahead and is_restated(connection, credit):
         return False  # the database has lost the revision that a person booked, and only they can repeat it
@@ -89,6 +92,17 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
             _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
         connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
     return is_approved
+
+
+def restore_decline(connection: Connection, event: CreditApproved | CreditSettled, sequence: int) -> None:
+    """Books the decline in `event`, if any, as soon as the ledger has a revision of its credit. The credit
+    then counts as incomplete until all its events are booked, so nothing pays it meanwhile."""
+    if isinstance(event, CreditApproved) and event.decision and event.decision.kind == DECLINE:
+        last = select(func.max(ledger_entries.c.revision)).filter_by(credit=event.credit)
+        if revision := connection.scalar(last):
+            book_decline(connection, event, event.decision, sequence)
+            if event.decision.author and event.revision >= revision:
+                end_increase_hold(connection, event.credit)
 
 
 def split_credit(credit: str) -> tuple[str, str]:
@@ -148,20 +162,21 @@ def _claim(
     """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
     claim, the customer must have made one. Only a `waiting` claim's author and date can be recovered.
 
-    If a release caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
+    If staff caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
     count as the customer's delay, which can make the credit lapse.
     """
     c, claim = ledger_entries.c, claims.c
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
     needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
-    needing = needing.where(*of_revision, credit_conditions.c.needs_claim, c.total == event.total)
+    is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
+    needing = needing.where(*of_revision, credit_conditions.c.needs_claim, is_approval)
     needing = select(c.sequence).where(*of_revision) if waiting else needing
     accepted = select(claim.sequence).where(
         claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
     )
     if connection.execute(needing.where(~accepted.exists())).first() is not None:
         released = select(releases).filter_by(subscription=event.subscription, credit=event.credit)
-        was_released = released.filter_by(released_at=at).exists()
+        was_released = released.filter_by(released_at=at).exists() | (event.decision is not None)
         booked = select(func.min(c.booked_at)).where(*_of_credit(event.subscription, event.credit))
         asked_at = waiting.at if waiting else connection.scalar(booked.where(was_released)) or at
         connection.execute(

@@ -94,7 +94,8 @@ def _find_lapsing(
         for line in last.lines
         if line.credit
     ]
-    ledger = [entry for entry in entries if entry.kind != "write-off"] + deductions
+    ledger = [entry for entry in entries if entry.kind != "write-off" or entry.decline_reason is not None]
+    ledger += deductions
     room = InvoiceRoom(inf, sum(line.amount for line in last.lines if line.kind in CHARGES))
     balances = read_with_owed(connection, subscription, ledger, {last.term_start: room})
     return {balance.credit: balance.open - balance.open_at_end for balance in balances}

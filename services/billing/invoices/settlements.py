@@ -22,6 +22,7 @@ from services.billing.credits.balances import (
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
 from services.billing.credits.search import credit_subscription, read_credit
+from services.billing.credits.write_offs.declines import lower_decline
 from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
@@ -97,6 +98,10 @@ def settle_credit(
                 _close_transfer(connection, key, document, clock())
                 return False
             _check_deducted(amount, balance, ledger, document)
+            if balance.held:  # the document has deducted the declined part, and not the increase
+                lower_decline(connection, balance, amount, clock())
+        elif balance.decline_reason and (balance.held or not left):
+            raise InvalidRequest(f"{credit} is declined; first take that back, or release its increase")
         elif amount == 0 or amount * left < 0 or abs(amount) > abs(left):
             state = "open or written off" if balance.written_off else "open"
             raise InvalidRequest(
@@ -114,7 +119,7 @@ def settle_credit(
             note=reason,
             document=document,
         )
-        if any(one.written_off for one in balances):
+        if any(one.written_off or one.declined for one in balances):
             reverse_write_offs(connection, subscription, now)
         if document is not None:
             _close_transfer(connection, key, document, now)

@@ -107,7 +107,7 @@ def _plan_keeping_old(
     """Like `plan_write_offs`, but an earlier release's write-off is not reversed for being owed. That would
     send a credit note to a customer who left long ago, and whom the vendor may have paid in another way."""
     old = Counter[str]()
-    for entry in entries:
+    for entry in (one for one in entries if one.decline_reason is None):
         if entry.kind == "write-off" and (entry.note == OLD_NOTE or entry.amount > 0):
             old[entry.credit] = max(old[entry.credit] - entry.amount, 0)
     changes, if_nothing_owed = (

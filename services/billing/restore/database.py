@@ -26,7 +26,7 @@ from services.billing.credits.goodwill import restore_goodwill
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.restored_events import book_restored_events
+from services.billing.credits.restored_events import book_restored_events, restore_decline
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -190,6 +190,7 @@ def restore_credit_events(
         store_event(connection, CREDIT_OUTBOX, one, subscription=event.subscription)
         of_credit = {"subscription": event.subscription, "credit": event.credit}
         connection.execute(insert(unbooked_events).values(sequence=one.sequence, settled_by=by, **of_credit))
+        restore_decline(connection, event, one.sequence)
     return len(lost)
 
 

@@ -95,9 +95,16 @@ class ResolveQuarantined(RequestBody):
     book: bool = Field(default=False, description="Book the total of a credit that was restated")
 
 
-class DeclineCredits(RequestBody):
+class WithdrawDeclines(RequestBody):
     credits: list[AnyId] = Field(max_length=MAX_CREDITS_AT_ONCE)
-    author: AnyId = Field(max_length=200)
+    author: AnyId = Field(min_length=1, max_length=200)
+
+
+class DeclineCredits(WithdrawDeclines):
+    reason: Reason | None = Field(
+        default=None, pattern=r"^[^\x00]*\w[^\x00]*$", description="The customer reads it"
+    )
+    amounts: dict[AnyId, Money] = Field(default={}, description="What you expect to be unpaid, by credit")
 
 
 class _GoodwillDecision(RequestBody):

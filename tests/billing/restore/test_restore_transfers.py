@@ -37,6 +37,8 @@ class Bookkeeping:
                 self.grant(20_00)
             case "lower" if self.open():
                 self.grant(-self.open())
+            case "decline" | "reinstate":
+                getattr(self.it, name)()
             case "pay" if self.open():
                 self.it.settle(CREDIT, format_amount(self.open()), f"PAY-{self.it.clock()}")
             case "deduct half" if self.open():
@@ -62,7 +64,9 @@ class Bookkeeping:
 @pytest.mark.slow
 @pytest.mark.parametrize("dumped", [0, 1, 2], ids=lambda steps: f"dump after {steps}")
 @pytest.mark.parametrize(
-    "steps", list(product(["raise", "lower", "pay", "deduct half"], repeat=2)), ids=", ".join
+    "steps",
+    [*product(["raise", "lower", "pay", "deduct half"], repeat=2), ("decline", "reinstate")],
+    ids=", ".join,
 )
 def test_the_file_stays_as_it_is_and_work_goes_on(billing, tmp_path, steps, dumped):
     books = Bookkeeping(billing, tmp_path / "credits.csv")

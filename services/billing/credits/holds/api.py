@@ -1,5 +1,4 @@
-"""The routes that list an account's reviewed credits, and that decline credits which the vendor never
-promised. Unpromised credits would otherwise stay on hold for ever."""
+"""The routes that list an account's reviewed credits, and that decline credits."""
 
 from __future__ import annotations
 
@@ -7,11 +6,12 @@ from fastapi import APIRouter
 from sqlalchemy import Engine
 
 from garant.client.billing.credits import CreditReviews, DeclinedResponse
+from garant.money import parse_amount
 from services.billing.credits.holds.evidence import read_credit_reviews
-from services.billing.credits.holds.store import decline_credits
+from services.billing.credits.holds.store import decide_declines, decline_credits
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.requests.billing.credits import DeclineCredits
+from shared.requests.billing.credits import DeclineCredits, WithdrawDeclines
 from shared.web.api import AnyId
 
 
@@ -20,9 +20,19 @@ def decline_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/declines")
     def decline(body: DeclineCredits) -> DeclinedResponse:
-        """Writes off the given credits if they are on hold because the vendor never promised them, and
-        returns the ids of the credits that it wrote off."""
-        return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
+        """Declines what the customer has not yet received of the credits, and returns the ids of those that
+        it changed. Without a `reason`, it declines only credits that are held as never promised."""
+        if body.reason is None:
+            return DeclinedResponse(credits=decline_credits(engine, body.credits, body.author, clock))
+        seen = {one: parse_amount(body.amounts[one]) if one in body.amounts else None for one in body.credits}
+        reason = " ".join(body.reason.split())  # emails and statements show it in one line
+        return DeclinedResponse(credits=decide_declines(engine, seen, body.author, reason, clock))
+
+    @routes.post("/declines/withdrawals")
+    def withdraw_declines(body: WithdrawDeclines) -> DeclinedResponse:
+        """Takes the declines of the credits back, and returns the ids of those that were declined."""
+        credits = decide_declines(engine, dict.fromkeys(body.credits), body.author, "", clock)
+        return DeclinedResponse(credits=credits)
 
     return routes
 

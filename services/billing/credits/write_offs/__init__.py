@@ -1,1 +1,1 @@
-"""Credits that are forfeited when their subscription ends."""
+"""Credits that staff decline, or that are forfeited when their subscription ends."""

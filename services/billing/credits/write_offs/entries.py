@@ -1,7 +1,7 @@
 """Books write-offs in the ledger.
 
 A write-off is stored as a settlement entry plus a row in the table `write_offs`, so every sum over the ledger
-includes it. Write-offs publish no event, because `CreditSettled` would mean that the customer got the money.
+includes it. Write-offs publish no `CreditSettled`, which would mean that the customer got the money.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from uuid import uuid4
 
 from sqlalchemy import Connection, insert, select
 
+from garant.events import CreditApproved
 from garant.time import Instant
+from services.billing.credits.balances import CreditBalance
 from services.billing.credits.write_offs.amounts import WriteOff
 from services.billing.tables import ledger_entries, write_offs
 
@@ -26,18 +28,24 @@ def book_write_offs(
     the subscription."""
     note = "declined: never promised" if declined_by else "forfeited: no invoice could have deducted it"
     for balance, amount in changes:
-        names = ("account", "subscription", "credit", "cause", "period", "currency")
-        entry = insert(ledger_entries).values(
-            kind="settlement",
-            amount=-amount,
-            booked_at=now,
-            settlement_key=f"write-off/{uuid4()}",
-            author=declined_by,
-            note=note if amount > 0 else "write-off reversed",
-            **{name: getattr(balance, name) for name in names},
-        )
-        sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()
-        connection.execute(insert(write_offs).values(entry=sequence))
+        text = note if amount > 0 else "write-off reversed"
+        add_write_off(connection, balance, amount, now, f"write-off/{uuid4()}", text, declined_by)
+
+
+def add_write_off(
+    connection: Connection,
+    of: CreditBalance | CreditApproved,
+    amount: int,
+    at: Instant,
+    key: str,
+    note: str,
+    author: str | None,
+) -> None:
+    names = ("account", "subscription", "credit", "cause", "period", "currency")
+    entry = insert(ledger_entries).values(kind="settlement", **{name: getattr(of, name) for name in names})
+    entry = entry.values(amount=-amount, booked_at=at, settlement_key=key, note=note, author=author)
+    sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()
+    connection.execute(insert(write_offs).values(entry=sequence))
 
 
 def find_written_off(connection: Connection, subscriptions: Collection[str]) -> list[str]:

@@ -1,0 +1,81 @@
+"""Books how much of a credit is declined.
+
+Each change is a write-off whose note is the reason, and is published, so that a restore can repeat it. A
+change without a reason takes the decline back. A change without an author is billing's own adjustment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from uuid import uuid4
+
+from msgspec.structs import replace
+from sqlalchemy import Connection, delete, func, insert, select
+
+from garant.events import CreditApproved, CreditDecision
+from garant.events.codec import decode_credit
+from garant.money import Amount
+from garant.time import Instant
+from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.events import publish_approved
+from services.billing.credits.holds.reasons import find_review_reasons
+from services.billing.credits.write_offs.entries import add_write_off
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import claims, credit_reviews, ledger_entries
+from shared.calendar import local_date
+from shared.database import insert_all
+
+_entry = ledger_entries.c
+IS_DECLINE = _entry.settlement_key.startswith(f"write-off/{DECLINE}/")
+
+
+def book_decline(
+    connection: Connection, of: CreditBalance | CreditApproved, decision: CreditDecision, event: int = 0
+) -> None:
+    """Brings the credit's declined amount to that of `decision`. A restore gives the number of its `event`,
+    which is booked once. The caller must hold the lock of the subscription."""
+    key = f"write-off/{DECLINE}/{event or uuid4()}"
+    sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
+    of_credit = _entry.subscription == of.subscription, _entry.credit == of.credit
+    booked, is_repeat = connection.execute(sums.where(*of_credit, IS_DECLINE)).one()
+    if not is_repeat:
+        amount = decision.amount + int(booked or 0)
+        add_write_off(connection, of, amount, decision.at, key, decision.reason, decision.author or None)
+
+
+def end_increase_hold(connection: Connection, credit: str) -> None:
+    """Ends the hold on a declined credit's increase. Any other reason for a review applies again."""
+    held = select(_entry.sequence, _entry.record).join_from(ledger_entries, credit_reviews)
+    held = held.where(_entry.credit == credit, credit_reviews.c.reason == "declined")
+    for entry, record in connection.execute(held).all():
+        connection.execute(delete(credit_reviews).filter_by(entry=entry))
+        reasons = find_review_reasons(connection, [decode_credit(record.encode())])
+        insert_all(connection, credit_reviews, [{"entry": entry, "reason": why} for why in reasons if why])
+
+
+def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: Instant) -> CreditBalance:
+    """Lowers the declined amount by up to `by` hundredths, publishes that, and returns the new balance."""
+    if balance.declined and by > 0:
+        balance = replace(balance, declined=Amount(max(balance.declined - by, 0)))
+        decision = CreditDecision(DECLINE, balance.declined, balance.decline_reason or "", "", now)
+        book_decline(connection, balance, decision)
+        publish_approved(connection, balance, lambda: now, decision)
+    return balance
+
+
+def adjust_declines(connection: Connection, entries: Sequence[LedgerEntry], now: Instant) -> None:
+    """Keeps the declines among `entries` from costing the customer more than was declined. A decline shrinks
+    with its credit, and a credit that was declined on the last day for its claim counts as claimed."""
+    for balance in (one for one in compute_balances(entries) if not one.incomplete):
+        lower_decline(connection, balance, -balance.open - balance.written_off, now)
+        changes = [one for one in entries if one.credit == balance.credit and one.decline_reason is not None]
+        if not (changes and balance.claimable and balance.claim_until):
+            continue
+        zone = accepted_terms(connection).zone
+        days = [local_date(at, zone) for at in (*(one.booked_at for one in changes), now)]
+        for change, since, until in zip(changes, days, days[1:], strict=False):
+            if change.decline_reason and since <= balance.claim_until <= until:
+                claim = insert(claims).values(subscription=balance.subscription, credit=balance.credit)
+                claim = claim.values(accepted=True, reason="it was declined on the last day for a claim")
+                connection.execute(claim.values(asked_on=days[0], author=changes[0].author, recorded_at=now))
+                break
