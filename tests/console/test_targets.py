@@ -124,6 +124,8 @@ def test_downtime_is_corrected_by_keyboard(olga: Page, installation: dict[str, s
     olga.wait_for_url(f"**/targets/{target}")
     expect(olga.get_by_text("in the agents’ configuration file")).to_be_visible()
     olga.keyboard.press("c")
+    expect(olga.get_by_text("The measurement was wrong")).to_be_visible()
+    olga.keyboard.press("c")
     olga.wait_for_url("**/correct")
 
     yesterday = datetime.now(ZoneInfo(ZONE)).date() - timedelta(days=1)

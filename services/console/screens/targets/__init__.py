@@ -5,6 +5,7 @@ The modules are imported in the order in which their addresses count: `target` h
 
 from services.console.screens.targets import target_list, trial, target_form, removal, target  # isort: skip
 from services.console.screens.targets import confirm as confirm
+from services.console.screens.targets import exclusions as exclusions
 from services.console.screens.targets import import_outages as import_outages
 from services.console.screens.targets.screen import SCREEN
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from datetime import datetime
+from hashlib import sha256
+from typing import Any
 
 from fastapi.responses import Response
 from msgspec import Struct
@@ -17,7 +19,7 @@ from garant.client.status.locations import (
 )
 from garant.client.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
 from garant.errors import OperatorError
-from garant.events import State
+from garant.events import Event, State
 from garant.time import format_instant, parse_instant
 from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment, name_choices
@@ -36,7 +38,7 @@ _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
 
 
 class _Review(Struct, frozen=True):
-    """What a person sees before confirming a correction: its `credits`, or the `problem` that hides them."""
+    """What a person sees before confirming a change: its `credits`, or the `problem` that hides them."""
 
     digest: str
     credits: CreditPreview | None
@@ -111,7 +113,7 @@ def correct(request: StaffRequest, target: str) -> Response:
     if start and end and not start < end <= request.now:
         form.refuse("ends_at", "ends_wrong")
     if not form.errors and start and end and state:
-        review = _review(request, ObservedSpan(target, start, end, state))
+        review = review_change(request, ObservedSpan(target, start, end, state), (start, end, state))
         if form.values.get("confirmed") != review.digest:
             return _render_correction(request, target, "", "", review)
         starts_at, ends_at = format_instant(start), format_instant(end)
@@ -132,26 +134,33 @@ def correct(request: StaffRequest, target: str) -> Response:
     return _render_correction(request, target, "", "")
 
 
-def _review(request: RequestContext, span: ObservedSpan) -> _Review:
+def review_change(request: RequestContext, change: ObservedSpan | Event, typed: object) -> _Review:
+    """Previews a correction or an event. The digest changes with the credits, and with what was `typed`."""
+    credits, problem = None, ""
     try:
-        credits = preview_correction(request.request.app.state.kafka, request.billing, span, request.now)
+        credits = preview_correction(request.request.app.state.kafka, request.billing, change, request.now)
     except OperatorError as error:
-        return _Review(digest_of([span], None), None, str(error))
-    return _Review(digest_of([span], credits), credits)
+        problem = str(error)
+    return _Review(sha256(f"{typed!r} {digest_of([], credits)}".encode()).hexdigest(), credits, problem)
 
 
 def _render_correction(
     request: RequestContext, target: str, start: str, end: str, review: _Review | None = None
 ) -> Response:
-    """`start` and `end` are instants, or "" where the fields are empty at first."""
+    states = name_choices(request.locale, "state", _CORRECT_TO)
+    return render_interval(request, "correct.html", target, start, end, review=review, states=states)
+
+
+def render_interval(
+    request: RequestContext, template: str, target: str, start: str = "", end: str = "", /, **values: Any
+) -> Response:
+    """Renders a page about a target's time from the instant `start` until `end`, each "" if not yet known."""
     exact = {"starts_at": start, "ends_at": end}
-    details = request.status.call(GET_TARGET, target)
     return request.render(
-        "correct.html",
-        target=details,
-        review=review,
+        template,
+        target=request.status.call(GET_TARGET, target),
         address=address_of(target),
         times={name: at and local_moment(parse_instant(at), request.zone) for name, at in exact.items()},
-        exact={name: request.form.values.get(f"{name}_exact", at) for name, at in exact.items()},
-        states=name_choices(request.locale, "state", _CORRECT_TO),
+        instants={name: request.form.values.get(f"{name}_exact", at) for name, at in exact.items()},
+        **values,
     )

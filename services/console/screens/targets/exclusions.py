@@ -1,0 +1,85 @@
+"""Excludes downtime because of its cause, and withdraws such an exclusion. Both are previewed first."""
+
+from __future__ import annotations
+
+from fastapi.responses import Response
+
+from garant.client.status.targets import EXCLUDE_DOWNTIME, GET_TARGET, WITHDRAW_EXCLUSION
+from garant.client.status.terms import LIST_TERMS
+from garant.terms import Texts
+from garant.time import format_instant
+from services.console.people import Role
+from services.console.screens.targets.dependents import read_dependents
+from services.console.screens.targets.screen import SCREEN, address_of
+from services.console.screens.targets.target import render_interval, review_change
+from services.console.staff.request import RequestContext, StaffRequest
+from services.sla.audit.outage_import.run import exclusion_event
+
+
+@SCREEN.get("/{target}/decide")
+def ask_which(request: StaffRequest, target: str) -> Response:
+    """Asks whether the measurement was wrong or does not count, and passes the query on to that form."""
+    return render_interval(request, "decide.html", target)
+
+
+@SCREEN.get("/{target}/exclude")
+def begin_exclusion(request: StaffRequest, target: str, start: str = "", end: str = "") -> Response:
+    """The form. The query's `start`, `end`, `clause`, `cause` and repeated `subscription` fill it in."""
+    chosen = request.request.query_params.getlist("subscription")
+    return _render(request, target, chosen, start, end, review=None, planned=None)
+
+
+@SCREEN.post("/{target}/exclude", Role.OPERATIONS)
+def exclude(request: StaffRequest, target: str) -> Response:
+    """Shows what an exclusion changes and who reads its cause, and states it once that is confirmed."""
+    form, review, planned = request.form, None, None
+    start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
+    clause = form.text("clause", required=False)
+    cause = form.line("cause", required=not clause)
+    ticked = [name.removeprefix("for:") for name in form.values if name.startswith("for:")]
+    only = ticked + form.ids("subscriptions") if form.values.get("only_some") else None
+    if only == []:
+        form.refuse("subscriptions", "choose_customers")
+    if start and end and not start < end <= request.now:
+        form.refuse("ends_at", "ends_wrong")
+    if not form.errors and start and end:
+        times = {"starts_at": format_instant(start), "ends_at": format_instant(end)}
+        body = {**times, "clause": clause, "cause": cause or None, "subscriptions": only}
+        with form.sending():
+            planned = request.status.call(
+                EXCLUDE_DOWNTIME, target, body=body | {"dry_run": True}, key=form.key
+            )
+            if "exists" in planned.warnings:
+                done = request.locale.text("done_already", **request.who_and_when(planned.author, planned.at))
+                return request.redirect(address_of(target), done)
+            review = review_change(request, exclusion_event(target, planned, request.now), body)
+            if form.values.get("confirmed") == review.digest:
+                request.status.call(EXCLUDE_DOWNTIME, target, body=body, key=form.key)
+                return request.redirect(address_of(target), request.locale.text("exclusion_saved"))
+    return _render(request, target, ticked, review=review, planned=planned)
+
+
+@SCREEN.post("/{target}/withdraw-exclusion", Role.OPERATIONS)
+def withdraw(request: StaffRequest, target: str) -> Response:
+    """Shows the credits that return without an exclusion, and withdraws it once these are confirmed."""
+    form, id = request.form, request.form.values.get("exclusion")
+    stated = (one for one in request.status.call(GET_TARGET, target).exclusions if not one.withdrawn_at)
+    if (one := next((one for one in stated if one.exclusion == id), None)) is None:
+        return request.redirect(address_of(target))
+    review = review_change(request, exclusion_event(target, one, request.now, withdraws=True), id)
+    if form.values.get("confirmed") == review.digest:
+        with form.sending():
+            request.status.call(WITHDRAW_EXCLUSION, target, one.exclusion)
+            return request.redirect(address_of(target), request.locale.text("exclusion_withdrawn"))
+    return render_interval(request, "withdraw_exclusion.html", target, review=review, exclusion=one)
+
+
+def _render(
+    request: RequestContext, target: str, chosen: list[str], *times: str, **values: object
+) -> Response:
+    clauses = (one for version in request.status.call(LIST_TERMS) for one in version.terms.get("clauses", ()))
+    titles = sorted({Texts(**one["title"]).pick(request.profile.language) for one in clauses})
+    dependents = read_dependents(request, [target], limit=500).get(target)
+    accounts = {one.subscription: one.account for one in dependents.subscriptions} if dependents else {}
+    values |= {"clauses": [(one, one) for one in titles], "accounts": dict.fromkeys(chosen, "") | accounts}
+    return render_interval(request, "exclude.html", target, *times, chosen=chosen, **values)

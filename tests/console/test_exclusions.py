@@ -1,0 +1,60 @@
+"""Excluding downtime and withdrawing the exclusion, in a real browser."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+from playwright.sync_api import Page, expect
+
+from garant.client import BILLING, STATUS
+from tests.console.conftest import find_accessibility_problems
+
+
+def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
+    month = (datetime.now(UTC).date() - timedelta(days=70)).replace(day=1)
+    probing = {"host": "127.0.0.1", "checks": [{"check": "tcp:1"}], "locations": ["nowhere"]}
+    STATUS.post("/targets", {"name": "Cellar", **probing})
+    terms = {"price": "1200.00", "currency": "CHF", "term": "year", "deployment": "cloud", "language": "en"}
+    terms |= {"starts_on": str(month), "invoice_from": str(month + timedelta(days=300))}
+    for name in ("brewers", "vintners"):
+        BILLING.post(
+            "/subscriptions", {"account": name, "subscription": name, "targets": ["cellar"], **terms}
+        )
+    for state, first, last in ("up", 1, 28), ("down", 10, 12):
+        times = {
+            "starts_at": f"{month:%Y-%m}-{first:02}T09:00:00Z",
+            "ends_at": f"{month:%Y-%m}-{last}T09:00:00Z",
+        }
+        STATUS.post("/targets/cellar/corrections", {"state": state, "reason": "From the log", **times})
+
+    olga.goto("/targets/cellar")
+    olga.get_by_role("link", name="Correct", exact=True).click()
+    olga.wait_for_url("**/decide*")
+    olga.get_by_role("link", name="Exclude downtime").click()
+    olga.get_by_label("Cause", exact=True).fill("Flood <b>")
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.get_by_text("All affected customers")).to_be_visible()
+    expect(olga.locator("#credit-preview")).to_contain_text("vintners")
+
+    confirm = olga.get_by_role("button", name="Exclude downtime")
+    olga.get_by_label("Only for some customers").check()
+    olga.get_by_label("brewers").check()
+    confirm.click()
+    expect(olga.get_by_text("changed since the last preview")).to_be_visible()
+    expect(olga.get_by_text("Only the customers of brewers")).to_be_visible()
+    expect(olga.locator("#credit-preview")).not_to_contain_text("vintners")
+    assert find_accessibility_problems(olga) == []
+    confirm.click()
+    expect(olga.locator("li", has_text="Flood <b>")).to_contain_text("brewers · Olga")
+
+    olga.get_by_role("button", name="Withdraw exclusion").click()
+    expect(olga.locator("#credit-preview")).to_contain_text("brewers")
+    olga.get_by_role("button", name="Withdraw exclusion").click()
+    expect(olga.get_by_text("Withdrawn by Olga")).to_be_visible()
+
+    olga.goto(f"/targets/cellar/exclude?start={times['starts_at']}&cause=Fire&subscription=vintners")
+    expect(olga.get_by_label("Cause", exact=True)).to_have_value("Fire")
+    expect(olga.get_by_label("vintners")).to_be_checked()
+    olga.get_by_label("vintners").uncheck()
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.get_by_text("Choose at least one subscription")).to_be_visible()
