@@ -14,10 +14,13 @@ from rich.console import Console
 from cli.audit.explanation_page import print_explanation
 from cli.format1.locations import archive_option
 from cli.local.find_broker import connect_kafka, report_waiting
+from garant.client import BILLING
+from garant.client.billing.credits import GET_CREDIT
 from garant.events.codec import encode
 from services.sla.audit.explain.credit_proof import prove_credit
 from services.sla.audit.explain.explanation import Explanation
 from services.sla.audit.explain.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
+from shared.terms.credit_periods import split_credit_id
 
 _WIDTH = 100
 """The width of the text, also when it is written to a file."""
@@ -36,6 +39,14 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
     CREDIT is its id, like S-1/outage/2026-10-10T00:00:00.000Z. Exit status 1 if a replay of the journal leads
     to another credit.
     """
+    if split_credit_id(credit)[1] == "goodwill":
+        record = BILLING.call(GET_CREDIT, credit)
+        lines = [f"{credit} is goodwill. Staff gave it, so there is no calculation to replay."]
+        for one in (entry for entry in record.entries if entry.revision):
+            done = "given" if one.revision == 1 else "taken back"
+            lines.append(f"{one.booked_at}: {one.currency} {one.amount.lstrip('-')} {done}: {one.note}")
+        click.echo(encode({"credit": record.event}) if as_json else "\n".join(lines))
+        return
     settings = connect_kafka()
     explanation = prove_credit(settings, credit, full_replay, report_waiting)
     evidence = find_evidence(settings, explanation.changes, None if archive is None else _reader_of(archive))

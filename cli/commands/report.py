@@ -11,6 +11,7 @@ from cli.terminal.options import json_option
 from cli.terminal.output import print_json, print_table
 from cli.terminal.typed_values import MONTH
 from garant.client import BILLING, STATUS, RequestRefused
+from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
 from garant.client.billing.customers import LIST_CUSTOMERS
 from garant.client.status.report import (
     GET_REPORT,
@@ -64,13 +65,20 @@ def report(
     if found.is_updating:
         click.echo("warning: the latest changes are still being added; try again in a minute", err=True)
     names = _read_names(account) if found.customers else {}
+    try:
+        goodwill = BILLING.call(SUM_GOODWILL, first=found.first_month, last=found.last_month, account=account)
+    except (RequestRefused, TokenMissing) as problem:
+        click.echo(f"warning: any goodwill is missing. {problem}", err=True)
+        goodwill = GoodwillSums(total={}, months={}, accounts={})
     if as_csv:
-        click.echo(write_report_csv(found, by, names, csv_format or "comma"), nl=False)
+        click.echo(write_report_csv(found, by, names, csv_format or "comma", goodwill), nl=False)
     elif as_json:
         customers = [dict(row, name=names.get(row.account)) for row in found.customers]
-        print_json(dict(found, customers=customers))
+        print_json(dict(found, customers=customers, goodwill=dict(goodwill)))
     else:
         _print_report(found, by, names)
+        for currency, amount in goodwill.total.items():
+            click.echo(f"Goodwill, which is not among these credits: {currency} {amount}")
 
 
 def _read_report(query: dict[str, Any], account: str | None) -> Report:

@@ -9,6 +9,7 @@ from datetime import date
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, func, select, true
 
+from garant.events.billing import GOODWILL
 from garant.time import Instant, seconds_since
 from services.billing import metrics
 from services.billing.credits.holds.release import list_held_credits
@@ -26,6 +27,7 @@ _entry = ledger_entries.c
 _GRANTED_CREDITS = (
     select(
         _entry.subscription,
+        func.min(_entry.cause).label("cause"),
         func.min(_entry.currency).label("currency"),
         func.sum(_entry.amount).label("amount"),
     )
@@ -47,6 +49,7 @@ class LedgerFigures(Struct, frozen=True):
     unsettled: int
     claimable: dict[str, int] = {}
     written_off: dict[str, int] = {}
+    goodwill: dict[str, int] = {}
 
 
 Figure = tuple[str, str, int]
@@ -72,6 +75,7 @@ def list_figures(
         yield held.subscription, ("held_at", "", held.held_at)
     for name, credits, condition in (
         ("granted", _GRANTED_CREDITS, true()),
+        ("goodwill", _GRANTED_CREDITS, _GRANTED_CREDITS.c.cause == GOODWILL),
         ("claimable", UNCLAIMED_CREDITS, ~is_expired(today)),
         ("written_off", WRITTEN_OFF_CREDITS, true()),
     ):
@@ -100,6 +104,7 @@ def sum_figures(figures: Iterable[Figure]) -> LedgerFigures:
         sums["unsettled"].total(),
         sums["claimable"],
         sums["written_off"],
+        sums["goodwill"],
     )
 
 
@@ -118,6 +123,7 @@ def update_ledger_gauges(
     metrics.HELD.set(figures.held)
     metrics.HELD_OLDEST.set(seconds_since(figures.held_since, now))
     for gauge, amounts in (
+        (metrics.GOODWILL_AMOUNT, figures.goodwill),
         (metrics.HELD_AMOUNT, figures.held_amounts),
         (metrics.CLAIMABLE_AMOUNT, figures.claimable),
         (metrics.WRITTEN_OFF_AMOUNT, figures.written_off),

@@ -39,6 +39,7 @@ GRANTED = _gauge("garant_billing_credits", "Credits in the ledger.", "currency")
 GRANTED_AMOUNT = _gauge(
     "garant_billing_credits_hundredths", "The sum of all credits in the ledger, in hundredths.", "currency"
 )
+GOODWILL_AMOUNT = _gauge("garant_billing_goodwill_hundredths", "The goodwill among all credits.", "currency")
 QUARANTINED = _gauge("garant_billing_quarantined", "Credits in quarantine that wait for a decision.")
 QUARANTINE_OLDEST = _gauge(
     "garant_billing_quarantine_oldest_seconds", "How long the oldest of those credits has waited."

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import get_args
 
 from garant.choices import Severity
+from garant.client.billing.credits import GoodwillSums
 from garant.client.reading import takes_json
 from garant.client.status.report import MonthReport, Report, ReportFigures, ReportResponses
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
@@ -18,21 +19,34 @@ SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 
 
 @takes_json
-def write_report_csv(report: Report, by: str, names: Mapping[str, str], csv_format: str) -> bytes:
+def write_report_csv(
+    report: Report, by: str, names: Mapping[str, str], csv_format: str, goodwill: GoodwillSums | None = None
+) -> bytes:
     """A row for each month, or `by` customer, of an answer of `GET /report`. Each currency has columns of its
     own, and there is no row of totals, so the sum of any column of amounts is right."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
     head = ("month", "provisional") if by == "month" else ("account", "name")
-    writer.writerow([*head, *(name for name, _ in _figures(report.total, report.total))])
+    columns = [name for name, _ in _figures(report.total, report.total)]
+    currencies = sorted(goodwill.total) if goodwill else []
+    given = dict(goodwill.months if by == "month" else goodwill.accounts) if goodwill else {}
+
+    def write(key: str, label: str, values: list[str | int | None]) -> None:
+        sums = given.pop(key, {})
+        values += [sums.get(currency, "0.00") for currency in currencies]
+        numbers = ("" if value is None else str(value).replace(".", decimal_mark) for value in values)
+        writer.writerow([as_text_cell(key), as_text_cell(label), *numbers])
+
+    writer.writerow([*head, *columns, *(f"goodwill_{currency}" for currency in currencies)])
     for row in report.months if by == "month" else report.customers:
         if isinstance(row, MonthReport):
             head = row.month, "yes" if row.is_provisional else "no"
         else:
-            head = as_text_cell(row.account), as_text_cell(names.get(row.account, ""))
-        numbers = ("" if value is None else str(value) for _, value in _figures(row, report.total))
-        writer.writerow([*head, *(number.replace(".", decimal_mark) for number in numbers)])
+            head = row.account, names.get(row.account, "")
+        write(*head, [value for _, value in _figures(row, report.total)])
+    for account in sorted(given):  # former customers can get goodwill, but have no other figures
+        write(account, names.get(account, ""), [None] * len(columns))
     return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
 
 

@@ -16,11 +16,12 @@ from msgspec.structs import replace
 
 from cli.commands.report import report as command
 from garant.client import BILLING
+from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.customers.api import customer_routes
 from services.console.screens.reports.chart_layout import Column, lay_out_chart
 from services.status.figures.report_api import report_routes
 from shared.locales.locale import LANGUAGES
-from tests.billing.helper import billing_database
+from tests.billing.helper import Billing, billing_database
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 from tests.figures.reported_story import Reported, strict_november
@@ -191,3 +192,23 @@ def test_late_credits_resolutions_and_rights_to_terminate_come_last(console):
     assert "0 of 1 0 of 1 CHF 300.00 1 total" in table
     for words in ("Rights to terminate: 1", "CHF 300.00 for late responses", "Resolved on time"):
         assert words in page
+
+
+def test_goodwill_stands_apart_from_earned_credits_also_for_a_former_customer(reported, console, tmp_path):
+    with billing_database("sqlite", tmp_path) as engine:
+        billing = Billing(engine, SetClock("2026-11-15T12:00:00.000Z"))
+        billing.start()
+        billing.start("S-gone", account="gone")
+        with serve_status(routes_of(reported), goodwill_routes(engine, billing.limits, billing.clock)):
+            os.environ["GARANT_BILLING_URL"] = os.environ["GARANT_STATUS_URL"]
+            gift = {"goodwill": "G-1", "amount": "20", "reason": "Sorry", "author": "anna"}
+            BILLING.post("/goodwill", gift | {"subscriptions": ["S-1", "S-gone"]})
+            page = console.get("/reports?account=A-1").text
+            assert page.count("+ CHF\u00a020.00 · Goodwill") == 2  # in its month and in the total
+            month = rows_of(run("--csv").stdout_bytes)[-1]
+            assert (month["credits_CHF"], month["goodwill_CHF"]) == ("3.29", "40.00")
+            rows = rows_of(console.get("/reports/csv?by=customer").content)
+            assert [row["account"] for row in rows if row["goodwill_CHF"] == "20.00"] == ["A-1", "gone"]
+            assert "not among these credits: CHF 40.00" in run().stdout
+            assert json.loads(run("--json").stdout)["goodwill"]["total"] == {"CHF": "40.00"}
+            assert "goodwill" not in run("--csv", "--to", "2026-10").stdout

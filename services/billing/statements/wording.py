@@ -23,11 +23,15 @@ def statement_locale(language: Language) -> Locale:
 def name_credit(
     credit: str, calculation: Mapping[str, Any], currency: str, locale: Locale, zone: str
 ) -> tuple[str, str]:
-    """What the credit with this id is for, and how much of the fee it is, as an invoice says it."""
+    """What the credit with this id is for, and how much of the fee it is, as an invoice says it. Goodwill
+    has its reason instead, which invoices leave out."""
     # A correction that leaves the amount as it is makes no revision, so these two may be out of date.
     calculation = {
         name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
     }
     _, cause, period = split_credit_id(credit)
     line = InvoiceLine("deduction", Amount(0), credit=credit, cause=cause, period=period)
-    return describe_credit(line, {"calculation": calculation}, locale, currency, zone)
+    name, how = describe_credit(line, {"calculation": calculation}, locale, currency, zone)
+    if cause == "goodwill":
+        how = " ".join(calculation.get("reason", "").split())
+    return name, how

@@ -386,6 +386,8 @@ def describe_credit(
     day = credit_day(period, zone)
     if line.cause == "response":
         text = locale.text("line_response", ticket=split_credit_id(line.credit or "")[2])
+    elif line.cause == "goodwill":
+        text = locale.text("line_goodwill") + (f", {locale.day(day)}" if day else "")
     elif day is None:
         text = line.credit or ""
     elif line.cause == "outage":

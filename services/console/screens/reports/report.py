@@ -11,8 +11,9 @@ from fastapi import Depends, Query
 from fastapi.responses import Response
 
 from garant.client import RequestRefused
+from garant.client.billing.credits import SUM_GOODWILL, GoodwillSums
 from garant.client.billing.customers import LIST_CUSTOMERS
-from garant.client.status.report import GET_REPORT
+from garant.client.status.report import GET_REPORT, Report
 from garant.client.tokens import TokenMissing
 from services.console.screens.reports.charts import draw_charts
 from services.console.screens.reports.periods import first_day, list_months, list_usual_periods
@@ -21,6 +22,7 @@ from services.console.staff.screen import Screen
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
 from shared.user_input.dates import read_month
 from shared.user_input.errors import UnreadableValue
+from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("reports", position=6, shortcut="o")
 
@@ -83,6 +85,7 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
     return request.render(
         "report.html",
         report=report,
+        goodwill=request.unless_away(lambda: _read_goodwill(request, report)),
         months=months,
         charts=draw_charts(request.locale, months, report.total),
         severities={
@@ -116,7 +119,16 @@ def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format:
     whose = re.sub(r"[^A-Za-z0-9._-]", "_", scope.get("account", f"by-{by}"))
     name = f"report-{whose}-{report.first_month}-to-{report.last_month}.csv"
     headers = {"Content-Disposition": f'attachment; filename="{name}"'}
-    return Response(write_report_csv(report, by, names, chosen), media_type="text/csv", headers=headers)
+    goodwill = request.unless_away(lambda: _read_goodwill(request, report))
+    content = write_report_csv(report, by, names, chosen, goodwill)
+    return Response(content, media_type="text/csv", headers=headers)
+
+
+def _read_goodwill(request: RequestContext, report: Report) -> GoodwillSums | None:
+    first, last, account = report.first_month, report.last_month, report.account
+    with suppress(TokenMissing), ignore_refusal(404):  # billing is of an earlier release
+        return request.billing.call(SUM_GOODWILL, first=first, last=last, account=account)
+    return None
 
 
 def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
