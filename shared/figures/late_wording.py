@@ -39,7 +39,7 @@ def is_harmless(fact: LateFact) -> bool:
         *(1 if one.field == "may_terminate" and one.after else -1 for one in fact.changes),
     ]
     may_raise_fees = fact.kind in ("price", "plan", "change", "end")  # and credits rise with the fees
-    return any(gains) and min(gains) >= 0 and not may_raise_fees and not fact.is_exclusion
+    return any(gains) and min(gains) >= 0 and not may_raise_fees and "exclusion" not in fact.detail
 
 
 def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
@@ -48,8 +48,10 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
     if fact.down_before_ms != fact.down_after_ms:
         old, new = (nowrap(format_duration(ms)) for ms in (fact.down_before_ms, fact.down_after_ms))
         key = "downtime" if fact.down_before_ms else "new_downtime"
-        key = "counted_downtime" if fact.is_exclusion else key if fact.down_after_ms else "no_downtime"
-        effects.append(locale.text(key, old=old, new=new))
+        key = key if fact.down_after_ms else "no_downtime"
+        effects.append(
+            locale.text("counted_downtime" if "exclusion" in fact.detail else key, old=old, new=new)
+        )
     if fact.missed_before != fact.missed_after:
         promise = "response" if fact.ticket else "uptime"
         effects.append(locale.text(f"{promise}_{'missed' if fact.missed_after else 'not_missed'}"))

@@ -35,6 +35,7 @@ from shared.kafka.blocking_reader import Record
 from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import read_period
 from tests.effort import tries
+from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -550,7 +551,15 @@ def test_replay_says_when_it_was_recorded_and_what_it_did():
 def test_late_facts_lead_to_what_the_projection_has_published():
     compared = 0
     for random_history, seed in product(
-        [history, plan_history, support_history, plan_support_history, v3_history, v4_history],
+        [
+            history,
+            plan_history,
+            support_history,
+            plan_support_history,
+            v3_history,
+            v4_history,
+            exclusion_history,
+        ],
         range(tries(12)),
     ):
         projection, facts, results = SlaProjection(History()), Facts(), Results()

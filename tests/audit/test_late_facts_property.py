@@ -28,6 +28,7 @@ from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from shared.calendar import day_start, local_date
 from tests.effort import tries
+from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -41,6 +42,7 @@ SEEDS = {
     plan_support_history: range(tries(12)),
     history: range(tries(12)),
     support_history: range(tries(16)),
+    exclusion_history: range(tries(24)),
 }
 NEVER_LATE = (
     *(
@@ -178,7 +180,7 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
 def test_no_event_restates_a_closed_month_without_a_late_fact():
     """An event can reach back without stating a past time, as the withdrawal of a cancellation does."""
     restated = 0
-    for random_history in history, plan_history, v4_history:
+    for random_history in history, plan_history, v4_history, exclusion_history:
         for seed in SEEDS[random_history][: tries(12)]:
             entries = read_entries(random_history, seed)
             for index, entry in enumerate(entries):
@@ -197,3 +199,25 @@ def test_no_event_restates_a_closed_month_without_a_late_fact():
                             key,
                         )
     assert restated
+
+
+@pytest.mark.slow
+def test_whatever_an_exclusion_or_a_withdrawal_changes_is_marked_as_its_own_effect():
+    """They count however promptly they were recorded, so each is compared with its absence."""
+    details = set()
+    for seed in SEEDS[exclusion_history]:
+        entries = read_entries(exclusion_history, seed)
+        for index, entry in enumerate(entries):
+            if not isinstance(entry.event, events.DowntimeExcluded | events.ExclusionWithdrawn):
+                continue
+            closing = events.DecodedEntry(Instant(entry.recorded_at + 35 * DAY), None, events.ClockAdvanced())
+            signed = replace(entry, event=replace(entry.event, author="last"))
+            (true, results, facts), (_, without, _) = (
+                replay([*entries[:index], *one, closing]) for one in ([signed], [])
+            )
+            marks = [one for one in find_late_facts(facts, true) if one.authors == ("last",)]
+            details |= {one.detail for one in marks}
+            for key in {*results, *without}:
+                if results.get(key) != without.get(key):
+                    assert any(shows(one, *key) for one in marks), (seed, entry.event, key)
+    assert details == {"exclusion", "exclusion_withdrawn"}

@@ -16,6 +16,7 @@ from garant.terms import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTe
 from garant.time import MINUTE, parse_instant
 from services.sla.figures.account_month import read_account_month
 from tests.figures.replicas import replica_of
+from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.sla import other_terms, support_story
@@ -229,7 +230,11 @@ def story_of(lines):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("random_history", "seed"),
-    [*((plan_history, seed) for seed in (*range(8), 78)), *((v4_history, seed) for seed in (3, 11, 45, 84))],
+    [
+        *((plan_history, seed) for seed in (*range(8), 78)),
+        *((v4_history, seed) for seed in (3, 11, 45, 84)),
+        *((exclusion_history, seed) for seed in range(6)),
+    ],
 )
 def test_the_outages_of_a_closed_month_add_up_to_its_downtime(random_history, seed):
     story = story_of(random_history(seed))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from datetime import date
 from decimal import Decimal
 
 import pytest
@@ -27,11 +28,13 @@ from garant.terms import (
     Week,
 )
 from garant.time import DAY, HOUR, MINUTE, parse_instant
+from services.sla.figures.account_month import subscription_month
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import budget_of
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.standing_windows import time_in_windows
 from tests.effort import tries
+from tests.figures.exclusions import excluded, withdrawn
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state
 from tests.sla.support_story import answered, opened
@@ -110,6 +113,16 @@ def random_count(rng, now):
     return events.RequestsCounted(rng.choice(TARGETS), instant(since), instant(until), 999, rng.randrange(99))
 
 
+def random_exclusion(rng, now, names):
+    """It can replace or withdraw another one, and can end in the future."""
+    ids = {"id": f"X-{rng.randrange(2)}", "target": rng.choice(("app", *TARGETS))}
+    if rng.random() < 0.25:
+        return withdrawn(now, **ids)
+    ends = now + rng.choice([-3 * DAY, -MINUTE, 0, 30 * MINUTE])
+    begins = max(ends - rng.choice([10 * MINUTE, 2 * HOUR, 30 * DAY]), NOVEMBER)
+    return excluded(begins, ends, *rng.choice([(), names]), **ids)
+
+
 def random_subscription(rng, name):
     starts_on = rng.choice(["2026-09-20", "2026-09-25", "2026-10-09", "2026-11-01", "2026-11-04"])
     price, term = f"{rng.randrange(100, 90_000)}.{rng.randrange(100):02}", rng.choice(["month", "year"])
@@ -160,6 +173,7 @@ def random_story(rng, form, subscriptions=1):
     last_state = rng.choice(["up", "down", "unmeasured"])
     story.record(state(BEGINNING, "up", "removed"), state(now - 5 * DAY - MINUTE, last_state, "removed"))
     story.record(observed(now - 5 * DAY, "removed"))
+    story.record(*(random_exclusion(rng, now, [f"S-{rng.randint(1, 2)}"]) for _ in range(rng.randrange(4))))
     return story
 
 
@@ -199,9 +213,11 @@ def budget_now(story):
 
 
 def first_instant(story, budget, further_ms):
-    """When so much more has been down outside of maintenance; None where maintenance comes between."""
+    """When so much more has been down outside of maintenance; None where excluded time comes between."""
     planned = story.projection.history.targets["app"].maintenance.get("soon")
-    until = story.now + further_ms
+    until, timelines = story.now + further_ms, story.projection.history.targets.values()
+    if any(one.ends_at > story.now for timeline in timelines for one in timeline.exclusions.values()):
+        return None
     if any(
         each.uptime.maintenance.windows
         for each in story.projection.history.terms.accepted[0].terms.of_all_plans()
@@ -262,6 +278,7 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form
             [corrected(NOVEMBER - HOUR, NOVEMBER + MINUTE, rng.choice(["up", "down"]), now, target)],
             [observed(now, target)],
             [random_count(rng, now)],
+            *([random_exclusion(rng, now, [name, f"T-{step + 1}"])] for _ in range(3)),
             [opened(now - 3 * DAY, ticket=f"L-{step}", subscription=name), answered(now, f"L-{step}")],
             [changed("2026-11-10", name, price="4321.00")],
             [changed("2026-11-12", name, targets=(target,))],
@@ -272,6 +289,22 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form
         story.record(*rng.choice(happenings))
         if rng.random() < 0.8:
             story.record(events.TargetsObserved(TARGETS, instant(now)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("form", [3, 4])
+def test_the_cost_of_exclusions_is_what_the_period_closes_with_and_without_them(form):
+    rng, costly = random.Random(form), 0
+    for _ in range(tries(200)):
+        history = (story := random_story(rng, form)).projection.history
+        story.record(answered(story.now), excluded(NOVEMBER, story.now - rng.randrange(HOUR)))
+        month = subscription_month(history, history.subscriptions["S-1"], date(2026, 11, 1), story.now)
+        if (cost := month.exclusion_cost) and (budget := budget_now(story)):
+            assert cost.credit == budget.expected_credit
+            story.record(*(withdrawn(story.now, f"X-{n}", target) for n in range(2) for target in TARGETS))
+            assert cost.credit_without == close_after(story, budget, story.now)[1]
+            costly += cost.credit < cost.credit_without
+    assert costly
 
 
 def comparable(budgets):

@@ -103,6 +103,13 @@ def test_an_ongoing_outage_uses_the_budget_once_its_exclusion_ends():
     assert (outage.is_ongoing, outage.excluded_ms, outage.counted_ms) == (True, outage.down_ms, 0)
 
 
+def test_a_budget_runs_out_sooner_if_the_terms_subtract_the_exclusion_that_lies_ahead():
+    story = begun().at("2026-11-10 09:00")
+    story.record(state(OUTAGE[0], "down"), observed(story.now), excluded(OUTAGE[0], "2026-11-11 04:00"))
+    budget = budget_of(history := story.projection.history, history.subscriptions["S-1"], story.now)
+    assert budget.runs_out_at == instant("2026-11-11 07:30")  # 0.5 % of 700 hours
+
+
 def test_a_budget_is_not_charged_to_the_target_whose_downtime_is_excluded():
     story = tight_november()
     story.record(started("S-7", "A-7", ["db", "mail"]), state("2026-11-20 11:50", "down", "mail"))

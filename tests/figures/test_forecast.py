@@ -22,6 +22,7 @@ from shared import calendar
 from shared.terms.credit_periods import period_dates, period_length
 from tests.effort import tries
 from tests.oracle import random_histories, random_plan_histories, random_v3_histories, random_v4_histories
+from tests.oracle.random_exclusions import add_exclusions
 from tests.oracle.random_terms import ZONES
 from tests.sla.other_terms import promise, subscribed, uptime
 from tests.sla.story import Story, changed, instant, state
@@ -50,7 +51,10 @@ def random_story(form, seed):
     ADD_TERMS[form](builder)
     random_v3_histories.add_outages_counts_and_tickets(builder)
     story, now = Story(), rng.choice((builder.instant(), rng.randrange(builder.start, builder.end)))
-    for at, event in sorted(builder.recorded, key=lambda recorded: recorded[0]):
+    recorded = sorted(builder.recorded, key=lambda recorded: recorded[0])
+    lines = [{"recorded_at": format_instant(at), "event": event} for at, event in recorded]
+    for line in add_exclusions(lines, Random(seed)) if seed % 5 < 3 else lines:
+        at, event = parse_instant(line["recorded_at"]), line["event"]
         field = OBSERVED_UNTIL.get(event["type"])
         if at <= now and not (field and parse_instant(event[field]) > now):
             story.at(at).record(json.dumps(event).encode())
@@ -84,7 +88,8 @@ def outcome(story, budget):
     figures = last.year or last.quarter or last
     subscription = history.subscriptions[budget.subscription]
     promised = history.terms.on(max(first, subscription.starts_on)).terms.for_plan(budget.plan).uptime
-    excluded_ms = 0 if promised.maintenance.counts_as_up else figures.excluded_ms
+    is_subtracted = promised.maintenance.excluded and not promised.maintenance.counts_as_up
+    excluded_ms = figures.excluded_ms if is_subtracted else 0
     measured_ms = figures.window_ms - figures.unmeasured_ms - excluded_ms
     begins = calendar.day_start(first, history.terms.zone)
     # A credit is not revised if its outage grows and earns the same, so its event may name an earlier end.

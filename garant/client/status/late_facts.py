@@ -82,10 +82,6 @@ class LateFact:
     cause: str = ""
     """Why the downtime was excluded. Unlike `reasons`, this text is meant for the customer."""
 
-    @property
-    def is_exclusion(self) -> bool:
-        return self.detail in ("exclusion", "exclusion_withdrawn")
-
 
 def for_customer(fact: LateFact) -> LateFact:
     """Returns a copy of `fact` without the fields that only staff may see: targets, authors and reasons."""

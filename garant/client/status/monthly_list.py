@@ -28,6 +28,7 @@ class SignedOutage(Figures):
     starts_at: Time
     ends_at: Time
     down_ms: int
+    excluded_ms: int = Field(default=0, exclude_if=not_)  # downtime under exclusions, besides `down_ms`
 
 
 class SignedVerdict(Figures):

@@ -174,15 +174,13 @@ class _Writer:
                 self._text(key, subscription=whose, time=locale.duration(ms))
                 for key, ms in (
                     ("excluded", judged.excluded_ms - judged.exclusions_ms),
+                    ("exclusions", judged.exclusions_ms),
                     ("unmeasured", judged.unmeasured_ms),
                     ("failed_requests", judged.failed_requests_ms),
                     ("out_of_service", judged.out_of_service_ms),
                 )
                 if ms
             ]
-            if judged.exclusions_ms:
-                excluded = self._shared_text("exclusions_time", time=locale.duration(judged.exclusions_ms))
-                notes.append(f"{whose}{self._text('colon')}{excluded}")
             keys = ("imported", "imported_later") if one.is_imported else ("", "restated")
             notes += [self._text(key, subscription=title)] if (key := keys[one.revision > 1]) else []
         if any(result.detail for *_, result in rows):
@@ -193,14 +191,14 @@ class _Writer:
         return Part("", columns, rows, notes)
 
     def _figures(self, uptime: Uptime) -> list[Cell]:
-        results = {True: "met", False: "missed", None: "open" if uptime.uptime_percent else "unmeasured"}
-        is_excluded = uptime.exclusions_ms and not uptime.uptime_percent
+        pending = "open" if uptime.uptime_percent else "excluded" if uptime.exclusions_ms else "unmeasured"
+        results = {True: "met", False: "missed", None: pending}
         return [
             Cell(self._locale.percent(uptime.uptime_percent), is_strong=True),
             Cell(self._locale.percent(uptime.target_percent)),
             Cell(self._locale.duration(uptime.down_ms)),
             Cell(
-                self._shared_text("excluded") if is_excluded else self._text(f"result_{results[uptime.met]}"),
+                self._text(f"result_{results[uptime.met]}"),
                 self._reserve(uptime),
                 is_strong=uptime.met is False and not uptime.is_under_review,
             ),

@@ -119,7 +119,12 @@ class Scenarios:
 
         allowed_ms = self.present.allowed_ms(percent)
         for _ in range(_MAX_ESTIMATES):
-            if (closing := exceeding(allowed_ms)) is None or is_enough(closing):
+            if (closing := exceeding(allowed_ms)) and closing.allowed_ms(percent) < allowed_ms:
+                # The outage runs through an exclusion that is subtracted, and so lowers the allowance.
+                ends = range(closing.until)
+                end = bisect_left(ends, True, self._now, key=lambda at: is_enough(self.closing(at)))
+                return self.closing(end)
+            if closing is None or is_enough(closing):
                 return closing
             if closing.allowed_ms(percent) == allowed_ms:
                 return None

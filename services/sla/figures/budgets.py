@@ -109,7 +109,7 @@ class TimeBudget:
         _, self._idle_ms = idle_time(endless, month, self.promise)
         self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
         self.breach = None if self.is_missed else scenarios.first_below(self.promise.target_percent)
-        self.longest_outage_ms = scenarios.further_ms(self.breach) - 1 if self.breach else None
+        self.longest_outage_ms = max(scenarios.further_ms(self.breach) - 1, 0) if self.breach else None
         earning = present if self.is_missed or pays_even_if_met(self.promise) else self.breach
         self.next_step = earning and scenarios.next_step(earning)
         self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0

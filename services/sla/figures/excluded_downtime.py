@@ -42,27 +42,25 @@ def list_exclusions(view: SubscriptionView, start: int, end: int) -> Iterator[Ex
             only = [(target,) if target in names else () for names in subscription.targets.values]
             alone = replace(subscription, targets=ByDate(subscription.targets.days, only))
             spans = availability.availability_without_limit(replace(view, subscription=alone), since, until)
-            if down_ms := total_ms(span[:2] for span in spans if span[2] in availability.EXCUSED_STATES):
+            if ms := total_ms(span[:2] for span in spans if span[2] in availability.EXCUSED_STATES):
                 since, until = spans[0][0], spans[-1][1]
-                yield ExcludedTime(
-                    target=target, starts_at=since, ends_at=until, down_ms=down_ms, cause=one.cause
-                )
+                yield ExcludedTime(target=target, starts_at=since, ends_at=until, down_ms=ms, cause=one.cause)
 
 
 def compute_cost(view: SubscriptionView, month: date, start: int, end: int, now: int) -> ExclusionCost:
     """The credits for the uptime period of `month` and for the outages in [start, end), with and without the
     exclusions. An open period is closed as its error budget would close it at `now` (all ms)."""
-    period, subscription, totals = view.period(month), view.subscription, []
+    period, currency, totals = view.period(month), view.subscription.currency, []
     # Earlier months that are still open will use the caps first.
-    months = {*recent_months(start, view.zone), *period.months} - subscription.months.keys()
+    months = {*recent_months(start, view.zone), *period.months} - view.subscription.months.keys()
     open_months = [one for one in months if has_window(view, one) and view.terms_of(one).terms.uptime]
     is_open = any(one >= period.first for one in open_months)
     since = min([start, *(availability.month_bounds(view, one)[0] for one in open_months)])
-    timelines = {name: view.timeline(name) for name in all_targets(subscription)}
+    timelines = {name: view.timeline(name) for name in all_targets(view.subscription)}
     if is_open:
         timelines = {name: forecast_timeline(one, now) for name, one in timelines.items()}
     for targets in timelines, {name: replace(one, exclusions={}) for name, one in timelines.items()}:
-        closed = SubscriptionView(deepcopy(subscription), targets, view.terms)
+        closed = SubscriptionView(deepcopy(view.subscription), targets, view.terms)
         for one in open_months if is_open else ():
             set_by_key(closed.subscription.months, one, ClosedMonth(0, NO_FIGURES))
         update_credits(closed, since, now)
@@ -70,9 +68,5 @@ def compute_cost(view: SubscriptionView, month: date, start: int, end: int, now:
         keys = [period_key(view, month), *(k for k in credits if k.cause == "outage" and start <= k.at < end)]
         totals.append(sum(credits[key].total for key in keys if key in credits))
     return ExclusionCost(
-        period=period.name,
-        currency=subscription.currency,
-        credit=totals[0],
-        credit_without=totals[1],
-        is_expected=is_open,
+        period=period.name, currency=currency, credit=totals[0], credit_without=totals[1], is_expected=is_open
     )

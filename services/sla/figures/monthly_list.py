@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 
 from garant.client.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
+from services.sla.figures.excluded_downtime import find_measured_outages
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
@@ -17,7 +18,6 @@ from services.sla.projections.measures.availability import (
 from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import month_name
-from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.rules_version import RULES_VERSION
 from shared.calendar import period_containing, tzdata_version
 from shared.terms.credit_periods import is_credit_promised, is_for_month
@@ -51,11 +51,10 @@ def _outages(view: SubscriptionView, month: date | None, through: int) -> Iterat
     start, end = month_bounds(view, month) if month else (view.window_start, through)
     _, since, _ = findings_since(view, start, through)  # an outage may have begun in an earlier month
     name = view.subscription.subscription
-    for outage in find_outages(availability_between(view, since, through), window_is_over=True):
+    for outage, excluded_ms in find_measured_outages(availability_between(view, since, through), True):
         if clip(down := outage.down_spans, start, end):
-            yield SignedOutage(
-                subscription=name, starts_at=down[0][0], ends_at=down[-1][1], down_ms=total_ms(down)
-            )
+            parts = {"down_ms": total_ms(down) - excluded_ms, "excluded_ms": excluded_ms}
+            yield SignedOutage(subscription=name, starts_at=down[0][0], ends_at=down[-1][1], **parts)
 
 
 def _verdicts(view: SubscriptionView, month: date | None) -> Iterator[SignedVerdict]:

@@ -24,6 +24,7 @@ from tests.billing.statement_services import closed_port, statement_services
 from tests.billing.statements.test_customer_emails import NOVEMBER, Post, attached, words
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
 from tests.console.console import form_token, new_console, sign_in
+from tests.figures.exclusions import CAUSE, excluded, withdrawn
 from tests.sla.other_terms import publish
 from tests.sla.story import corrected, instant
 from tests.sla.support_story import answered, opened
@@ -116,6 +117,21 @@ async def test_a_change_waits_for_the_quiet_period_and_clears_itself_when_undone
     assert await desk.outdated(10, rules)
     desk.correct("up")
     assert not await desk.outdated()
+
+
+async def test_an_exclusion_and_its_withdrawal_outdate_a_sent_statement(desk):
+    story = desk.services.story
+    desk.correct("down")
+    await desk.send_november()
+    for event, verdicts in (
+        (excluded("2026-11-25 00:00", "2026-11-26 00:00"), ("missed", "met")),
+        (withdrawn(story.now), ("met", "missed")),
+    ):
+        story.record(event)
+        desk.services.catch_up()
+        assert (await desk.outdated())["2026-11"]["uptime"] == verdicts
+        desk.decide("send")
+        assert CAUSE in attached((await desk.send())["C-1"])
 
 
 async def test_what_changes_again_needs_a_new_decision(desk):
