@@ -13,7 +13,7 @@ from garant.choices import CreditStatus
 from garant.errors import InvalidRequest
 from garant.events import CreditDecision
 from garant.events.codec import decode_credit, encode
-from garant.money import format_amount
+from garant.money import Amount, format_amount
 from garant.time import DAY
 from services.billing.credits.balances import is_deductible
 from services.billing.credits.events import publish_approved
@@ -220,7 +220,10 @@ def test_any_history_of_declines_is_verified_listed_and_restored(billing, seed):
 @pytest.mark.parametrize("finding", ["unpublished-entry", "unbooked-billing-event"])
 def test_verify_finds_a_decline_that_only_the_ledger_or_only_the_topic_has(billing, finding):
     billing.book(credit("90000.00"))
-    held, decision = balance(billing), CreditDecision("decline", 90000_00, "Overdue", "anna", billing.clock())
+    held, decision = (
+        balance(billing),
+        CreditDecision("decline", Amount(90000_00), "Overdue", "anna", billing.clock()),
+    )
     with write_transaction(billing.engine) as connection:
         if finding == "unpublished-entry":
             book_decline(connection, held, decision)
