@@ -20,7 +20,9 @@ from garant.money import Amount, format_amount
 from services.sla.audit.evidence.comparison import compare_files, describe_figure, find_revised
 from services.sla.audit.evidence.other_versions import explain_by_versions
 from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
+from services.sla.audit.excluded_downtime import ExcludedDowntime, describe_excluded, find_excluded
 from services.sla.audit.format_values import format_local_time
+from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import tzdata_version
 from shared.security.signatures import BadSignature, read_public_keys
 from shared.user_input.text_files import TextUnreadable, decode_text
@@ -47,7 +49,7 @@ def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bo
     """Check that signed evidence is intact, offline.
 
     Checks the signatures and that nothing of EARLIER is gone from FILE or changed, then lists what was
-    recorded late and what that cost. Without --since, FILE may also be a statement or its signed list.
+    excluded or recorded late, and its cost. Without --since, FILE may also be a statement or its signed list.
 
     Exit status 1 if a signature is bad or missing, or something is gone or changed; 2 if the files cannot be
     read or compared, as when other versions of Garant or tzdata can explain what differs.
@@ -78,7 +80,7 @@ def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bo
             | {"undecided": doubts[name]}
             for name in changes
         ]
-        click.echo(encode(report | {"since": earlier}))
+        click.echo(encode(report | {"exclusions": [*_exclusions(files[file])], "since": earlier}))
     else:
         for line in _describe(files, file, changes, doubts, late, new):
             click.echo(one_line(line))
@@ -102,6 +104,12 @@ def _new_since(earlier: SignedFile, late: Sequence[LateFact]) -> list[LateFact]:
     new = [one for one in late if one.recorded_at >= earlier.figures.through]
     known = late_facts_of_file(map(encode, earlier.lines)) if new else []
     return [one for one in new if one not in known]
+
+
+def _exclusions(file: SignedFile) -> Iterator[ExcludedDowntime]:
+    if history := file.history:
+        for one in history.subscriptions.values():
+            yield from find_excluded(SubscriptionView(one, history.targets, history.terms))
 
 
 def _cost(late: Sequence[LateFact], sign: int = 1) -> dict[str, Amount]:
@@ -149,6 +157,8 @@ def _describe(
         yield "Keep these files, and ask your vendor to explain."
     elif not changes:
         yield "To see whether anything was erased, add --since with an earlier file or statement."
+    if lines := [f"  {x}" for its in _exclusions(files[file]) for x in describe_excluded(its, figures.zone)]:
+        yield from ("", "Excluded downtime:", *lines)
     yield from _describe_late(HEADING, late, figures.zone)
     for name, facts in new.items() if late else ():
         if facts == late:

@@ -15,6 +15,7 @@ from rich.text import Text
 from cli.audit.late_facts import HEADING, describe_late_facts
 from garant.money import format_amount
 from garant.time import format_instant, parse_instant
+from services.sla.audit.excluded_downtime import describe_excluded
 from services.sla.audit.explain.calculation import describe_limit, earned_amount
 from services.sla.audit.explain.explanation import Explanation, TargetPeriod
 from services.sla.audit.explain.fee_and_cap import FeeLine
@@ -123,15 +124,13 @@ def _what_happened(console: Console, found: Explanation) -> None:
 def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str]]:
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
-    as_up = excluded_is_up(found.terms.uptime)
+    as_up = ", counted as up" if excluded_is_up(found.terms.uptime) else ""
     yield "whole period" if found.idle_ms else "in service", format_duration(figures.window_ms)
     if found.idle_ms:
         yield "out of service", f"{format_duration(found.idle_ms)} (counted as up)"
     yield "unmeasured", f"{format_duration(figures.unmeasured_ms)} (neither up nor down)"
-    yield (
-        "excluded",
-        f"{format_duration(figures.excluded_ms)} (maintenance{', counted as up' if as_up else ''})",
-    )
+    excluded = {"maintenance": figures.excluded_ms - found.exclusion_ms, "exclusions": found.exclusion_ms}
+    yield from (("excluded", f"{format_duration(ms)} ({by}{as_up})") for by, ms in excluded.items() if ms > 0)
     yield "measured", format_duration(found.measured_ms)
     yield "down", format_duration(figures.down_ms)
     yield from _forgiven(found)
@@ -248,6 +247,9 @@ def _corrections(console: Console, found: Explanation) -> None:
         for one in corrections:
             span = _span(one.starts_at, one.ends_at, found.zone)
             _lines(console, [f"{one.target} {one.state}: {span}", f"  {one.reason} (by {one.author})"])
+    if found.exclusions:
+        _heading(console, "Excluded downtime")
+        _lines(console, (line for one in found.exclusions for line in describe_excluded(one, found.zone)))
     if found.maintenance:
         _heading(console, "Announced maintenance")
         for planned in found.maintenance:

@@ -31,6 +31,7 @@ from shared.kafka.blocking_reader import Record
 from shared.kafka.ordered_producer import partition_of
 from shared.topics import JOURNAL
 from tests.effort import tries
+from tests.oracle.random_exclusions import add_exclusions, exclusion_history
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -151,9 +152,22 @@ def edge_history(seed):
     return [json.loads(entry) for entry in story.entries]
 
 
+def edge_exclusions(seed):
+    return add_exclusions(edge_history(seed), Random(seed))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history]
+    "random_history",
+    [
+        edge_history,
+        history,
+        plan_history,
+        plan_support_history,
+        v4_history,
+        exclusion_history,
+        edge_exclusions,
+    ],
 )
 @pytest.mark.parametrize("seed", range(tries(24)))
 def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_then(random_history, seed):
@@ -182,6 +196,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
     ("random_history", "seeds"),
     [
         (history, range(tries(12))),
+        (exclusion_history, range(tries(16))),
         (plan_history, [*range(tries(12)), 176]),
         (support_history, range(tries(12))),
         (plan_support_history, [*range(tries(12)), 966]),
@@ -205,6 +220,8 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
             for event in kept:
                 assert event.get("account", account) == account
                 assert event.get("subscription") in {None, *subscriptions}
+                assert {*event.get("subscriptions", ())} <= subscriptions
+                assert not event.get("author")
                 for target in [event.get("target", "server-0"), *(event.get("targets") or ())]:
                     assert re.fullmatch(r"server-\d+", target)
     assert compared > len(seeds)
@@ -215,6 +232,8 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
     ("random_history", "seeds"),
     [
         (edge_history, [*range(tries(16)), 8, 11, 17, 28]),
+        (edge_exclusions, range(tries(16))),
+        (exclusion_history, range(tries(16))),
         (history, range(tries(12))),
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),

@@ -31,6 +31,7 @@ from shared.topics import (
     TICKET_EVENTS,
     UPTIME_CHANGES,
 )
+from tests.figures.exclusions import excluded, withdrawn
 from tests.librdkafka import Raw, produce
 from tests.sla.service import published, replayed, sla_service, values
 from tests.sla.story import published as terms_published
@@ -164,9 +165,15 @@ async def test_only_an_origin_that_is_not_utf8_makes_a_record_unreadable(topics)
     assert compared.missing == compared.unexpected == []
 
 
-async def test_a_skipped_count_of_requests_does_not_replace_a_later_one(topics):
-    counts = [RequestsCounted("app", Instant(0), Instant(HOUR), 100, failed) for failed in (50, 5)]
-    written = produce(topics, UPTIME_CHANGES, [Raw(encode(one), partition=0) for one in counts])
+@pytest.mark.parametrize(
+    "events",
+    [
+        [RequestsCounted("app", Instant(0), Instant(HOUR), 100, failed) for failed in (50, 5)],
+        [excluded(0, HOUR), withdrawn(HOUR)],
+    ],
+)
+async def test_a_skipped_count_or_exclusion_does_not_undo_a_later_event(topics, events):
+    written = produce(topics, UPTIME_CHANGES, [Raw(encode(one), partition=0) for one in events])
     await write_as_0_1_0(topics, UPTIME_CHANGES, written[1:])
     added = [json.loads(line) for line in (await run_repair("--dry-run", "--json")).splitlines()]
     assert [(one["source"]["offset"], one["again"]) for one in added[:2]] == [(0, False), (1, True)]

@@ -11,7 +11,9 @@ from msgspec import Struct
 from cli.audit.checks.findings import Difference
 from garant.events import (
     DowntimeCorrected,
+    DowntimeExcluded,
     Event,
+    ExclusionWithdrawn,
     RequestsCounted,
     TargetObserved,
     TargetsObserved,
@@ -103,6 +105,11 @@ def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) 
     elif isinstance(event, DowntimeCorrected):
         span = f"from {format_instant(event.starts_at)} to {format_instant(event.ends_at)}"
         what, by = f"{event.target} was {event.state} {span}", event.author or by
+    elif isinstance(event, DowntimeExcluded):
+        span = f"from {format_instant(event.starts_at)} to {format_instant(event.ends_at)}"
+        what, by = f"exclusion {event.exclusion} of {event.target} {span}", event.author or by
+    elif isinstance(event, ExclusionWithdrawn):
+        what, by = f"exclusion {event.exclusion} of {event.target} withdrawn", event.author or by
     elif isinstance(event, RequestsCounted):  # hundreds a day, which must not bury the corrections
         index, earlier = changes.counts.get((event.target, by), (index, 0))
         changes.counts[event.target, by] = index, earlier + 1

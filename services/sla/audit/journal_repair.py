@@ -167,6 +167,8 @@ def _subject_of(event: events.Event | None) -> Hashable:
         return "subscription", event.subscription
     if isinstance(event, events.MaintenanceAnnounced | events.MaintenanceCancelled):
         return "maintenance", event.target, event.maintenance
+    if isinstance(event, events.DowntimeExcluded | events.ExclusionWithdrawn):
+        return "exclusion", event.target, event.exclusion
     if isinstance(event, events.TargetStateChanged | events.DowntimeCorrected):
         return type(event), event.target, event.at
     if isinstance(event, events.RequestsCounted):

@@ -24,7 +24,7 @@ _STEPS = (*(hours * HOUR for hours in (1, 2, 3, 6, 12)), *(days * DAY for days i
 
 
 class Bar(Struct, frozen=True):
-    """A stretch of a row. `state`: up, down, unmeasured, unknown, corrected, imported or credited."""
+    """Part of a row. `state`: up, down, unmeasured, unknown, corrected, imported, excluded or credited."""
 
     x: float
     width: float
@@ -102,12 +102,15 @@ def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
 
 
 def _stated_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row]:
-    """Time that a person has corrected has a row with that name, and so has imported time."""
+    """Time that a person has corrected has a row with that name, and so have imported and excluded time."""
     for source in ("corrected", "imported"):
         own = [one for one in found.stated_times if one.target == target and one.source == source]
         if own:
             bars = [scale.bar(one.starts_at, one.ends_at, source) for one in own]
             yield Row(scale.request.locale.text(f"row_{source}"), "stated", bars)
+    if excluded := [one for one in found.exclusions if one.target == target]:
+        bars = [scale.bar(one.starts_at, one.ends_at, "excluded") for one in excluded]
+        yield Row(scale.request.locale.text("row_excluded"), "stated", bars)
 
 
 def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> Iterator[Row]:

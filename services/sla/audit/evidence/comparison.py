@@ -118,17 +118,20 @@ def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterat
         name: replace(one, through=now.targets[name].observed_until) for name, one in then.targets.items()
     }
     for outage in signed.outages:
-        down_ms = excluded_ms = 0
+        down_ms = excluded_ms = excused_ms = 0
         if subscription := then.subscriptions.get(outage.subscription):
             view = SubscriptionView(subscription, timelines, then.terms.as_promised())
             spans = availability_between(view, outage.starts_at, outage.ends_at)
             down_ms = sum(end - start for start, end, state in spans if state is Availability.DOWN)
+            excused_ms = sum(end - start for start, end, state in spans if state is Availability.EXCUSED_DOWN)
             if view.uses.windows or view.uses.maintenance_limit:
                 excluded_ms = sum(
                     end - start for start, end, state in spans if state is Availability.EXCLUDED_DOWN
                 )
         if down_ms < outage.down_ms:
-            text = _change(outage, f"{format_duration(down_ms)} down" if down_ms else None, signed.zone)
+            parts = (down_ms, "down"), (excused_ms, "excluded")
+            value = " and ".join(f"{format_duration(ms)} {state}" for ms, state in parts if ms)
+            text = _change(outage, value, signed.zone)
             shifted_ms = ZONE_SHIFT_MS * (1 + (outage.ends_at - outage.starts_at) // DAY)
             yield Change(text, outage, outage.down_ms - down_ms - min(excluded_ms, shifted_ms))
     replayed = list_month(signed.account, [(then, then.subscriptions)], None)

@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from heapq import merge
+from itertools import count
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -24,6 +25,7 @@ from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.late_facts.facts import ProbeWatch
 from services.sla.late_facts.service_times import cut_out, extend_times
 from services.sla.projections.measures.credit_amounts import clip
+from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.spans import merge_overlaps
 from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import NEVER, add_correction
@@ -47,6 +49,7 @@ class _Version(NamedTuple):
     """The longest gap in the measurements that any terms count as down."""
     by_requests: bool = False
     """Whether any terms of the account measure by requests. No other account learns the vendor's traffic."""
+    subscriptions: frozenset[str] = frozenset()
 
 
 def target_lines(
@@ -95,7 +98,7 @@ def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[
             for plan in plans
             if (uptime := then.history.terms.numbered(number).for_plan(plan).terms.uptime)
         )
-        yield _Version(line, times, bridge_hours * HOUR, by_requests)
+        yield _Version(line, times, bridge_hours * HOUR, by_requests, frozenset(then.history.subscriptions))
 
 
 class _Targets:
@@ -122,8 +125,10 @@ class _Targets:
         """Whether an unwritten observation has passed one of them, or prolongs an outage."""
         self._announced: set[tuple[str, str]] = set()
         """Maintenance whose last announcement is visible."""
-        self._shown_since: dict[tuple[str, str], tuple[int, ...]] = {}
-        """When each maintenance first came into a file, which is the order of their numbers."""
+        self._excluded: dict[tuple[str, str, tuple[int, int]], events.DowntimeExcluded | None] = {}
+        """By target, id and version, the exclusion that is in force in a file of that version."""
+        self._shown_since: dict[tuple[str, str, str], tuple[int, ...]] = {}
+        """When each maintenance and exclusion first came into a file, which is the order of their numbers."""
 
     def add(self, line: Line) -> None:
         event, public = line.event, list[events.Event]()
@@ -142,6 +147,8 @@ class _Targets:
             public += self._correct(event)
         elif isinstance(event, _Maintenance) and event.target in self._names:
             public += self._maintain(line, event)
+        elif isinstance(event, ExclusionEvent) and event.target in self._names:
+            public += self._exclude(line, event)
         elif isinstance(event, events.RequestsCounted) and event.target in self._names:
             public += self._count(event)
         elif line.recorded_at < self._next_start:
@@ -168,10 +175,12 @@ class _Targets:
     def finish(self) -> list[Line]:
         self.write_observations()
         in_order = sorted(self._shown_since, key=self._shown_since.__getitem__)
-        numbers = {key: f"maintenance-{number}" for number, key in enumerate(in_order, 1)}
+        counters = {"maintenance": count(1), "exclusion": count(1)}
+        ids = {key: f"{key[0]}-{next(counters[key[0]])}" for key in in_order}
         for index, line in enumerate(self._lines):
-            if isinstance(event := line.event, _Maintenance):
-                event = replace(event, maintenance=numbers[event.target, event.maintenance])
+            if isinstance(event := line.event, _Maintenance | ExclusionEvent):
+                kind = "maintenance" if isinstance(event, _Maintenance) else "exclusion"
+                event = replace(event, **{kind: ids[kind, event.target, getattr(event, kind)]})
                 self._lines[index] = line._replace(event=event)
         return self._lines
 
@@ -239,8 +248,28 @@ class _Targets:
             self._announced.discard(key)
             for cause, times, *_ in self._versions:
                 if clip(times.get(event.target, []), event.starts_at, event.ends_at):
-                    since = (*max(cause[:2], line[:2]), line.offset)
-                    self._shown_since[key] = min(since, self._shown_since.get(key, since))
+                    self._note_shown(("maintenance", *key), line, cause)
                     self._announced.add(key)
         if was_visible or key in self._announced:
             yield replace(event, target=key[0])
+
+    def _exclude(self, line: Line, event: ExclusionEvent) -> Iterator[events.Event]:
+        """Yields what the event changes for the account, so a replacement for others is a withdrawal. Where
+        a later version shows more, such as a new subscription, a second line replaces the first."""
+        target, new, is_written = self._names[event.target], None, False
+        for version in self._versions:
+            key = target, event.exclusion, version.cause[:2]
+            old = new if is_written else self._excluded.get(key)
+            if isinstance(event, events.DowntimeExcluded):
+                own = event.subscriptions and tuple(sorted(version.subscriptions & {*event.subscriptions}))
+                if own != () and clip(version.times.get(event.target, []), event.starts_at, event.ends_at):
+                    self._note_shown(("exclusion", target, event.exclusion), line, version.cause)
+                    new = replace(event, target=target, author="", subscriptions=own)
+            self._excluded[key] = new
+            if new != (old and replace(old, at=event.at)):
+                is_written = True
+                yield new or events.ExclusionWithdrawn(event.exclusion, target, "", event.at)
+
+    def _note_shown(self, key: tuple[str, str, str], line: Line, cause: Line) -> None:
+        since = (*max(cause[:2], line[:2]), line.offset)
+        self._shown_since[key] = min(since, self._shown_since.get(key, since))

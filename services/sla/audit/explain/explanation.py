@@ -19,6 +19,7 @@ from garant.events import Credit
 from garant.events.codec import encode
 from garant.terms import Terms
 from garant.time import HOUR, Instant, parse_instant
+from services.sla.audit.excluded_downtime import ExcludedDowntime, find_excluded
 from services.sla.audit.explain.calculation import CalculationStep, calculation_steps
 from services.sla.audit.explain.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
 from services.sla.audit.explain.late_ticket import TicketLateness, find_lateness
@@ -31,6 +32,7 @@ from services.sla.figures.period_figures import period_figures
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
+    EXCUSED_STATES,
     Span,
     SubscriptionView,
     availability_between,
@@ -145,6 +147,9 @@ class Explanation(Struct, frozen=True):
     """The values in the last revision's calculation that history has changed since, for the same amount."""
     newer_python: str = ""
     """What differs, and how to go on, if an earlier release published other revisions on a newer Python."""
+    exclusions: tuple[ExcludedDowntime, ...] = ()
+    exclusion_ms: int = 0
+    """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -188,10 +193,15 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
     terms = replace(version.terms, plans={})  # what other customers were promised is not this one's business
     # A correction that has shortened an outage only touches it.
     corrections = tuple(_corrections(view, replay, start, end, margin=1 if figures is None else 0))
+    exclusions = tuple(find_excluded(view, start, end))
+    whole = [start, end]
+    if figures is None:  # an exclusion may have cut off the beginning or the end of the outage
+        whole += [at for one in exclusions for at in (one.down_from, one.down_until)]
+        shown_from, shown_until = min(shown_from, *whole), max(shown_until, *whole)
     stated = tuple(_stated_times(view, replay, shown_from, shown_until))
     periods = list(_target_periods(view, replay, shown_from, shown_until, stated))
     if figures is None:
-        periods = [period for period in periods if period.ends_at >= start and period.starts_at <= end]
+        periods = [one for one in periods if one.ends_at >= min(whole) and one.starts_at <= max(whole)]
     else:
         periods = [period for period in periods if period.state != "up"]
     return Explanation(
@@ -215,12 +225,12 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         if replay.revisions is None
         else replay.revisions == [revision.data for revision in revisions],
         replayed_entries=replay.entries,
-        changes=tuple(_changes(view, replay, start, end, periods)),
+        changes=tuple(_changes(view, replay, min(whole), max(whole), periods)),
         checkpoints=replay.checkpoints,
         measured_ms=measured_ms,
         forgiven_ms=forgiven_ms,
         stated_times=stated,
-        late_facts=tuple(_late_facts(replay, credit, start, end)),
+        late_facts=tuple(_late_facts(replay, credit, min(whole), max(whole))),
         fee=derive_fee(view, credit),
         cap=derive_cap(view, credit),
         ticket=ticket,
@@ -234,6 +244,8 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
             for name, value in revisions[-1].credit.calculation.items()
             if encode(credit.calculation.get(name)) != encode(value)
         },
+        exclusions=exclusions,
+        exclusion_ms=_downtime(availability_between(view, start, end), EXCUSED_STATES),
     )
 
 
@@ -249,8 +261,8 @@ def _late_facts(replay: ReplayedCredit, credit: Credit, start: int, end: int) ->
             yield one
 
 
-def _downtime(spans: list[Span]) -> int:
-    return total_ms((start, end) for start, end, state in spans if state in DOWN_STATES)
+def _downtime(spans: list[Span], states: Sequence[int] = DOWN_STATES) -> int:
+    return total_ms((start, end) for start, end, state in spans if state in states)
 
 
 def _find_outage(

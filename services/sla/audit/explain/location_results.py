@@ -50,8 +50,9 @@ def find_location_results(
     last_offsets: dict[int, int] = {}
     for origin in origins:
         last_offsets[origin.partition] = max(origin.offset, last_offsets.get(origin.partition, 0))
-    since = found.starts_at - CONTEXT
-    until = min(found.ends_at + CONTEXT, since + _LONGEST)
+    since = min([found.starts_at - CONTEXT, *(one.down_from for one in found.exclusions)])
+    until = max([found.ends_at + CONTEXT, *(one.down_until for one in found.exclusions)])
+    until = min(until, since + _LONGEST)
     failing = {vote.check for period in found.target_periods for vote in period.because}
     seen: defaultdict[tuple[str, str], defaultdict[int, set[str]]] = defaultdict(lambda: defaultdict(set))
     targets = {period.target for period in found.target_periods if period.because}

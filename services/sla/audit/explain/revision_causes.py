@@ -31,7 +31,7 @@ class RevisionLine(Struct, frozen=True):
     amount: Amount
     total: Amount
     reason: str | None = None
-    """The cause as a key for translations, where it is a cap, a ticket or a count of requests."""
+    """The cause as a key for translations, where it is a cap, a ticket, a count or an exclusion."""
 
 
 def list_revisions(
@@ -60,6 +60,10 @@ def list_revisions(
             event = events.ClockAdvanced()
         elif cause and (batch := _find_batch(view, replay, credit.journal.offset)):
             event = batch[-1]
+        elif isinstance(event, events.DowntimeExcluded) and event.subscriptions:
+            is_replaced_for_others = credit.subscription not in event.subscriptions
+            if is_replaced_for_others:
+                event = events.ExclusionWithdrawn(event.exclusion, event.target, event.author, event.at)
         reason, before = _find_reason(event, before, credit), credit
         text = _describe_batch(batch, *span) if batch else _describe_cause(event)
         text += _CAP_REASONS.get(reason or "", "")
@@ -106,6 +110,11 @@ _CAP_REASONS = {
     "cap_taken": "; an earlier credit now uses more of the cap",
     "cap_freed": "; an earlier credit now uses less of the cap",
 }
+_TARGET_REASONS: dict[type, str] = {
+    events.RequestsCounted: "requests",
+    events.DowntimeExcluded: "exclusion",
+    events.ExclusionWithdrawn: "exclusion_withdrawn",
+}
 _TICKET_NEWS: dict[type, str] = {
     events.TicketOpened: "opened",
     events.SeverityChanged: "reprioritised",
@@ -125,7 +134,7 @@ def _find_reason(event: events.Event | None, before: Credit | None, credit: Cred
     if credit.amount > 0 and before and "cap" in before.calculation:
         return "cap_freed"
     if credit.cause != "response":
-        return "requests" if isinstance(event, events.RequestsCounted) else None
+        return _TARGET_REASONS.get(type(event))
     if isinstance(event, events.TicketEvent):
         if credit.credit != f"{credit.subscription}/response/{event.ticket}":
             return "other_ticket"
@@ -149,6 +158,10 @@ def _describe_cause(event: events.Event | None) -> str:
                 since = format_instant(event.starts_at)
                 return f"import by {event.author}: {event.target} {event.state} from {since}"
             return f"correction by {event.author}: {event.reason}"
+        case events.DowntimeExcluded():
+            return f"exclusion by {event.author}: {event.cause}"
+        case events.ExclusionWithdrawn():
+            return f"exclusion {event.exclusion} of {event.target} withdrawn by {event.author}"
         case events.MaintenanceAnnounced() | events.MaintenanceCancelled():
             return f"maintenance {event.maintenance} of {event.target}"
         case events.SubscriptionStarted():

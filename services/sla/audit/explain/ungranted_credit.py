@@ -1,18 +1,24 @@
-"""Explains a credit that the minimum or a cap has always kept at 0. No event tells of such a credit."""
+"""Explains a credit that the minimum, a cap or an exclusion has always kept at 0. No event tells of it."""
 
 from __future__ import annotations
 
 import time
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from garant.errors import OperatorError
 from garant.money import format_amount
+from garant.time import parse_instant
+from services.sla.audit.excluded_downtime import describe_excluded, find_excluded
 from services.sla.audit.explain.calculation import describe_limit
 from services.sla.audit.explain.fee_and_cap import derive_cap
 from services.sla.audit.present_history import open_histories
 from services.sla.audit.recalculation import recalculate
 from services.sla.projections.measures.availability import SubscriptionView
+from shared.calendar import day_start
 from shared.settings import KafkaSettings
+from shared.terms.credit_periods import period_dates
 
 
 def find_ungranted(settings: KafkaSettings, name: str) -> str | None:
@@ -31,8 +37,21 @@ def find_ungranted(settings: KafkaSettings, name: str) -> str | None:
 def describe_ungranted(view: SubscriptionView, name: str) -> str | None:
     """The same for a credit of this subscription."""
     credit = recalculate(view, name)
-    if credit is None or credit.total or not (limit := describe_limit(credit)):
+    if credit is None or credit.total:
+        return None
+    if not (why := "\n".join(filter(None, [*_describe_exclusions(view, name), describe_limit(credit)]))):
         return None
     cap = derive_cap(view, credit)
     earlier = (f"  {one.credit}: {format_amount(one.total)}" for one in (cap.used_by if cap else ()))
-    return "\n".join([f"Credit {name} is 0, so it was never granted. {limit}", *earlier])
+    return "\n".join([f"Credit {name} is 0, so it was never granted. {why}", *earlier])
+
+
+def _describe_exclusions(view: SubscriptionView, name: str) -> list[str]:
+    measured = {target: replace(one, exclusions={}) for target, one in view.targets.items()}
+    credit = recalculate(SubscriptionView(view.subscription, measured, view.terms), name)
+    if credit is None or not credit.total or credit.cause == "response":
+        return []
+    span = [day_start(day, view.zone) for day in period_dates(credit.period) or ()]
+    span = span or [parse_instant(credit.period), parse_instant(credit.calculation["ends_at"])]
+    lines = (f"  {line}" for one in find_excluded(view, *span) for line in describe_excluded(one, view.zone))
+    return [f"Without exclusions it would be {credit.currency} {format_amount(credit.total)}.", *lines]
