@@ -14,6 +14,7 @@ from garant.client.billing.credits import (
     GET_CREDIT,
     GET_CREDIT_REVIEWS,
     SETTLE_CREDIT,
+    UNDO_SETTLEMENT,
     ClaimResponse,
     CreditRecordResponse,
     LedgerEntryResponse,
@@ -156,7 +157,7 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     if entry.kind == "write-off":
         written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
         return written_off if is_less else "write_off_reversed"
-    return entry.kind
+    return "undone" if entry.is_undo else entry.kind
 
 
 @SCREEN.post("/{credit:path}/claim", Role.BILLING)
@@ -220,6 +221,18 @@ def settle(request: StaffRequest, credit: str) -> Response:
             request.announce("credits", record.subscription)
             return request.redirect(address_of(credit), request.locale.text("settled"))
     return _render(request, record)
+
+
+@SCREEN.post("/{credit:path}/undo-settlement", Role.BILLING)
+def undo_settlement(request: StaffRequest, credit: str) -> Response:
+    form = request.form
+    body = {"entry": form.line("entry"), "reason": read_reason(form, "undo_reason")}
+    if not form.errors:
+        with form.sending():
+            request.billing.call(UNDO_SETTLEMENT, body=body | {"credit": credit, "author": request.person.id})
+            request.announce("credits")
+            return request.redirect(address_of(credit), request.locale.text("settlement_undone"))
+    return show(request, credit)
 
 
 @SCREEN.post("/{credit:path}/retry", Role.BILLING)

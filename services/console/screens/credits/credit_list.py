@@ -59,7 +59,7 @@ def show(
         chosen=status,
         statuses=statuses,
         today=request.today.isoformat(),
-        total=_total(credits),
+        total=_total([one for one in credits if not one.awaits_approval]),
         search=search,
         account=account,
         filters=urlencode(filters),
