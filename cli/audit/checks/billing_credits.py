@@ -225,8 +225,8 @@ def _compare_approvals(
 
 
 def _exceeds_limit(balance: CreditBalance) -> bool:
-    """Only a limit rules an approval out: a review may begin after it."""
-    return balance.held and balance.held_amount > 0
+    """Only a limit or a waiting claim rules an approval out: another review may begin after it."""
+    return balance.awaits_approval or (balance.held and balance.held_amount > 0)
 
 
 def _of_outbox(kind: str, number: int, about: str, detail: str = "") -> Difference:

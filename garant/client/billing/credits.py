@@ -89,7 +89,7 @@ class LedgerEntryResponse(Answer):
     held: bool = Field(
         description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
     )
-    is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
+    undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 

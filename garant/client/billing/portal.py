@@ -91,7 +91,7 @@ class OwnEntry(Answer):
     document: str | None = Field(
         description="The number of the invoice on which another billing system deducted the amount"
     )
-    is_undo: bool = Field(default=False, description="Whether the entry undoes a settlement by hand")
+    undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 

@@ -100,6 +100,10 @@ class LedgerEntry(Struct, frozen=True):
     def is_undo(self) -> bool:
         return (self.settlement_key or "").startswith(UNDONE)
 
+    @property
+    def undo_reason(self) -> str | None:
+        return self.note if self.is_undo else None
+
 
 class _Conditions(NamedTuple):
     revision: int

@@ -10,9 +10,9 @@ from cli.audit.checks.billing_credits import compare_billing_credits
 from garant.time import DAY
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.holds.release import release_credits
-from services.billing.credits.holds.store import update_reviews
+from services.billing.credits.holds.store import decide_declines, update_reviews
 from services.billing.credits.search import read_credit
-from services.billing.tables import unconfirmed_credits
+from services.billing.tables import claim_holds, unconfirmed_credits
 from shared.database import write_transaction
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
 from tests.billing.restores import Restorable
@@ -109,3 +109,26 @@ def test_a_restore_keeps_the_claim_and_its_approval(vendor, dumped_before, is_ea
     assert (reviews(vendor), approved(vendor)) == ([] if is_approved else ["claim"], events)
     assert [one.asked_on for one in vendor.read(list_claims, "S-1") if one.accepted] == [date(2026, 1, 10)]
     assert differences(vendor) == []
+
+
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_a_declined_claim_waits_again_when_the_decline_is_taken_back(vendor, is_restored):
+    vendor.dump()
+    vendor.book(credit("10.00", claim=TODAY))
+    claim(vendor)
+    for reason, expected in (("Overdue invoices", []), ("", ["claim"])):
+        decide_declines(vendor.engine, {CREDIT: None}, "anna", reason, vendor.clock)
+        vendor.clock.now += 40 * DAY
+        if is_restored:
+            vendor.restore()
+        assert (reviews(vendor), approved(vendor)[-1][2], differences(vendor)) == (expected, "0.00", [])
+    vendor.release()
+    assert (approved(vendor)[-1][2], differences(vendor)) == ("10.00", [])
+
+
+def test_verify_finds_an_approval_of_a_claim_that_waits(vendor):
+    vendor.book(credit("10.00", claim=TODAY))
+    vendor.claim()
+    with write_transaction(vendor.engine) as connection:
+        connection.execute(claim_holds.insert().values(entry=1))
+    assert [one.detail for one in differences(vendor)] == ["the ledger holds this revision"]

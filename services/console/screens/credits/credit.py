@@ -157,7 +157,7 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     if entry.kind == "write-off":
         written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
         return written_off if is_less else "write_off_reversed"
-    return "undone" if entry.is_undo else entry.kind
+    return "undone" if entry.undo_reason else entry.kind
 
 
 @SCREEN.post("/{credit:path}/claim", Role.BILLING)
