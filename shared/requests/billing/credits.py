@@ -108,7 +108,7 @@ class DeclineCredits(WithdrawDeclines):
 
 
 class _GoodwillDecision(RequestBody):
-    reason: Reason = Field(description="The customer reads it")
+    reason: Reason = Field(pattern=r"^[^\x00]*\w[^\x00]*$", description="The customer reads it")
     author: Line
     dry_run: bool = Field(default=False, description="Only show what would happen")
 
