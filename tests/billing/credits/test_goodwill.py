@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -16,9 +17,13 @@ from garant.time import DAY, MINUTE
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
+from services.billing.gauges import read_ledger_figures
+from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.restore.database import book_lost_credits
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit, lines
+from tests.billing.restore.test_restore import end_in_june
 from tests.billing.restores import Restorable
+from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 
 LIMITS = CreditLimits(Amount(5_000), None, RULES.zone)
 REQUEST = {"goodwill": "G-1", "subscriptions": ["S-1"], "amount": "20", "reason": "Sorry", "author": "anna"}
@@ -145,7 +150,7 @@ def test_verify_finds_changed_goodwill(it: Restorable, http: TestClient, forged:
 
 @pytest.mark.parametrize("is_dumped", [True, False], ids=["in the dump", "empty database"])
 @pytest.mark.parametrize("is_taken_back", [True, False], ids=["taken back", "standing"])
-@pytest.mark.parametrize("state", ["open", "held", "released", "deducted"])
+@pytest.mark.parametrize("state", ["open", "held", "released", "deducted", "declined"])
 def test_goodwill_survives_a_restore(
     it: Restorable, http: TestClient, state: str, is_taken_back: bool, is_dumped: bool
 ) -> None:
@@ -158,8 +163,14 @@ def test_goodwill_survives_a_restore(
         it.release(id)
     if state == "deducted":
         it.issue("2026-01-15")
+    if state == "declined":
+        assert http.post("/declines", json={"credits": [id], "author": "ben", "reason": "Overdue"}).json()[
+            "credits"
+        ]
     if is_taken_back:
         take_back(http, id)
+        assert it.open_amounts() == {id: "-20.00" if state == "deducted" else "0.00"}
+        assert it.published()[-1].event.total == 0
 
     def describe() -> object:
         record = http.get(f"/credits/{id}").json()
@@ -181,3 +192,22 @@ def test_restored_goodwill_uses_up_the_limit_before_a_later_credit(it: Restorabl
     assert it.book(credit("20.00")) == "held"
     it.restore()
     assert [one["credit"] for one in http.get("/held").json()] == [CREDIT]
+
+
+def test_another_system_gets_the_line_and_loses_it_again(
+    it: Restorable, http: TestClient, tmp_path: Path
+) -> None:
+    sheet, id = Spreadsheet(it, tmp_path / "credits.csv"), give_one(http)
+    assert transfer(it, sheet.connector) is None
+    assert "Geste commercial, 15" in sheet.file.read_text()
+    take_back(http, id)
+    assert transfer(it, sheet.connector) is None
+    assert "20.00" not in sheet.file.read_text()
+
+
+def test_a_leaver_gets_a_credit_note(it: Restorable, http: TestClient, tmp_path: Path) -> None:
+    end_in_june(it, tmp_path)
+    id = give_one(http, amount=None, percent="10")
+    assert it.read(read_ledger_figures, []).goodwill == {"CHF": 1_000}
+    assert issue_credit_notes(it.engine, it.rules, it.clock) == ["2026-000002"]
+    assert it.open_amounts() == {id: "0.00"}
