@@ -128,12 +128,11 @@ def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterat
                 excluded_ms = sum(
                     end - start for start, end, state in spans if state is Availability.EXCLUDED_DOWN
                 )
-        if down_ms < outage.down_ms:
-            parts = (down_ms, "down"), (excused_ms, "excluded")
-            value = " and ".join(f"{format_duration(ms)} {state}" for ms, state in parts if ms)
-            text = _change(outage, value, signed.zone)
+        if (lost_ms := outage.down_ms - down_ms + max(outage.excluded_ms - excused_ms, 0)) > 0:
+            left = outage.model_copy(update={"down_ms": down_ms, "excluded_ms": excused_ms})
+            text = _change(outage, describe_figure(left, signed.zone)[1], signed.zone)
             shifted_ms = ZONE_SHIFT_MS * (1 + (outage.ends_at - outage.starts_at) // DAY)
-            yield Change(text, outage, outage.down_ms - down_ms - min(excluded_ms, shifted_ms))
+            yield Change(text, outage, lost_ms - min(excluded_ms, shifted_ms))
     replayed = list_month(signed.account, [(then, then.subscriptions)], None)
     values = dict(describe_figure(one, signed.zone) for one in replayed.verdicts + replayed.credits)
     for figure in signed.verdicts + signed.credits:
@@ -153,6 +152,8 @@ def describe_figure(figure: SignedOutage | SignedVerdict | SignedCredit, zone: s
         return f"credit {figure.credit}", f"{figure.currency} {format_amount(figure.total)}"
     down = f"{format_duration(figure.down_ms)} down"
     if isinstance(figure, SignedOutage):
+        parts = (figure.down_ms, "down"), (figure.excluded_ms, "excluded")
+        down = " and ".join(f"{format_duration(ms)} {state}" for ms, state in parts if ms)
         return f"outage of {figure.subscription} on {format_local_time(figure.starts_at, zone)}", down
     uptime = f"{figure.uptime_percent}%" if figure.uptime_percent else "unmeasured"
     verdict = {True: ", promise met", False: ", promise missed", None: ""}[figure.met]
