@@ -10,7 +10,7 @@ import click
 from cli.commands.goodwill import give_goodwill, take_goodwill_back
 from cli.commands.invoice import print_invoices
 from cli.terminal.options import account_option, author_option, json_option, required_key_option
-from cli.terminal.output import print_json, print_table
+from cli.terminal.output import is_interactive, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, DATE
 from garant.client import BILLING
 from garant.client.billing.credits import (
@@ -29,6 +29,7 @@ from garant.client.billing.credits import (
     RESOLVE_QUARANTINED,
     SETTLE_CREDIT,
     UNDO_SETTLEMENT,
+    WITHDRAW_DECLINES,
     CreditResponse,
     HeldCreditResponse,
 )
@@ -45,6 +46,8 @@ _REVIEWS = {
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
+    "declined": "the credit has risen since it was declined. A release pays only the increase; "
+    "`garant credit decline --undo` pays all of it.",
     "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",
 }
 
@@ -76,7 +79,11 @@ def list_credits(subscription: str | None, as_json: bool, status: str | None = N
         columns["unclaimed"] = lambda one: one.claimable
     if any(row.written_off != "0.00" for row in rows):
         columns["written_off"] = lambda one: one.written_off
-    why = {"note" if "unclaimed" in columns else "held": _why_not_deducted}
+    why = {
+        "note"
+        if "unclaimed" in columns or any(row.decline_reason for row in rows)
+        else "held": _why_not_deducted
+    }
     print_table(rows, as_json, **columns, open=lambda one: one.open, currency=lambda one: one.currency, **why)
 
 
@@ -261,19 +268,54 @@ def release_all_credits(
 @app.command("decline")
 @click.argument("credits", nargs=-1)
 @click.option("--all", "is_all", is_flag=True, help="All credits that are held as unpromised.")
+@click.option("--reason", help="Why; the customer reads it. Only unpromised credits need none.")
+@click.option("--undo", is_flag=True, help="Take the decline back.")
+@click.option("--dry-run", is_flag=True, help="Only show the effect.")
+@click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
 @author_option
-def decline_credits(credits: tuple[str, ...], is_all: bool, author: str) -> None:
-    """Write off held credits of built-in terms that never applied."""
+def decline_credits(
+    credits: tuple[str, ...],
+    is_all: bool,
+    author: str,
+    reason: str | None = None,
+    undo: bool = False,
+    dry_run: bool = False,
+    yes: bool = False,
+) -> None:
+    """Decline what is not yet deducted of credits, or take that back."""
     if is_all == bool(credits):
         raise click.UsageError("Name the credits, or give --all.")
+    if is_all + undo + (reason is not None) > 1:
+        raise click.UsageError("Give only one of --all, --reason and --undo.")
     unpromised = [row.credit for row in BILLING.read_all(LIST_HELD_CREDITS) if row.review == "unpromised"]
-    if others := sorted(set(credits).difference(unpromised)):
-        raise OperatorError(f"{others[0]} is not held as unpromised; see `garant credit held`")
+    is_decision = undo or reason is not None
+    if not is_decision and (others := sorted(set(credits).difference(unpromised))):
+        raise OperatorError(f"{others[0]} is not held as unpromised; give the customer a --reason")
     chosen, declined = credits or unpromised, 0
+    amounts = {one: _preview_decline(one, undo) for one in chosen if is_decision or dry_run}
+    if reason:
+        click.echo(
+            "Customers read the reason in portal, explanation, statement and emails, without your name."
+        )
+    if dry_run:
+        return
+    if is_decision and not yes and is_interactive():
+        click.confirm("Take the decline back?" if undo else "Decline?", abort=True)
     for start in range(0, len(chosen), MAX_CREDITS_AT_ONCE):
-        body = {"credits": chosen[start : start + MAX_CREDITS_AT_ONCE], "author": author}
-        declined += len(BILLING.call(DECLINE_CREDITS, body=body).credits)
-    click.echo(f"declined: {declined}")
+        why = {} if reason is None else {"reason": reason, "amounts": amounts}
+        body = {"credits": chosen[start : start + MAX_CREDITS_AT_ONCE], "author": author, **why}
+        declined += len(BILLING.call(WITHDRAW_DECLINES if undo else DECLINE_CREDITS, body=body).credits)
+    click.echo(f"{'taken back' if undo else 'declined'}: {declined}")
+
+
+def _preview_decline(credit: str, undo: bool) -> str:
+    """Prints and returns the amount that the customer loses by a decline, or can get if it is taken back."""
+    one = BILLING.call(GET_CREDIT, credit)
+    parts = one.open, one.claimable, one.written_off if undo else "0"
+    amount = format_amount(max(sum(map(parse_amount, parts)), 0))
+    effect = "is due again, subject to any earlier hold or condition" if undo else "will not be paid"
+    click.echo(f"{credit}: {one.currency} {amount} of {one.granted} {effect}")
+    return amount
 
 
 @app.command("settle")
@@ -421,4 +463,4 @@ def _why_not_deducted(credit: CreditResponse) -> str:
         return f"to be claimed by {credit.claim_until}" if credit.claim_until else "to be claimed"
     if credit.held:
         return credit.review or "beyond a limit"
-    return "incomplete" if credit.incomplete else ""
+    return "incomplete" if credit.incomplete else "declined" if credit.declined != "0.00" else ""

@@ -31,6 +31,7 @@ class CreditPart(Answer):
         description="The last day on which the customer can claim this amount, or null if there is no such "
         "deadline",
     )
+    decline_reason: str | None = Field(default=None, description="Set if a written-off part was declined")
 
 
 class CreditRevision(Answer):

@@ -1,4 +1,4 @@
-"""The credits on a statement, and what has become of each. Nothing that staff wrote is among it."""
+"""The credits on a statement, and what has become of each. No internal note of staff is among it."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ def list_credits(
     credits = []
     for balance in compute_balances(entries):
         its = by_credit[balance.credit]
+        uses = [one for one in its if one.decline_reason is None]
         revisions = [
             CreditRevision(
                 revision=one.revision, booked_on=local_date(one.booked_at, zone), amount=one.amount
@@ -54,7 +55,7 @@ def list_credits(
                     ),
                     awaits_approval=balance.awaits_approval,
                     revisions=revisions,
-                    parts=[*_used_parts(its), *_parts_left(balance, today)],
+                    parts=[*_used_parts(uses), *_parts_left(balance, today)],
                 )
             )
     return sorted(credits, key=lambda one: (not one.is_of_month, one.subscription, one.period))
@@ -81,6 +82,10 @@ def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
 
 
 def _parts_left(balance: CreditBalance, today: date) -> Iterator[CreditPart]:
+    if balance.declined:
+        yield CreditPart(
+            outcome="written-off", amount=balance.declined, decline_reason=balance.decline_reason
+        )
     if balance.claimable:
         outcome: Outcome = "expired" if balance.is_late(today) else "claimable"
         yield CreditPart(outcome=outcome, amount=balance.claimable, claim_until=balance.claim_until)

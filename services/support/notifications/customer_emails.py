@@ -84,6 +84,8 @@ def queue_credit_emails(
     for one in news:
         upsert(connection, announced_credits, one.model_dump(include=set(c.keys())))
     key = make_id(" ".join(f"{one.credit}/{one.revision}/{one.must_be_claimed}/{one.total}" for one in news))
+    if decided_at := max(one.decided_at or 0 for one in news):  # a decision can bring an earlier total back
+        key = make_id(f"{key} {decided_at}")
     names = read_subscription_names(
         connection, email.account, local_date(now, local_zone(connection, settings))
     )
@@ -104,7 +106,8 @@ def queue_credit_emails(
 
 def _is_news(credit: AnnouncedCredit, told: Row[Any] | None) -> bool:
     if told is None:
-        return credit.total != credit.approved_before
+        is_declined = bool(credit.decided_at and credit.declined)
+        return not credit.only_if_told and (is_declined or credit.total != credit.approved_before)
     if credit.revision < told.revision:  # billing was restored, and books its credits again
         return False
     was_claimed = told.must_be_claimed and not credit.must_be_claimed and credit.total != 0
@@ -127,6 +130,9 @@ def _credit_values(
         "must_be_claimed": credit.must_be_claimed and credit.total != 0,
         "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",
         "outcome": credit.outcome,
+        "declined": money(credit.declined or None),
+        "decline_reason": credit.decline_reason,
+        "decision": credit.decided_at and ("declined" if credit.declined else told and "reinstated"),
     }
 
 

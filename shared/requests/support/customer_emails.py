@@ -54,6 +54,10 @@ class AnnouncedCredit(BaseModel):
         description="ending: the subscription has an end, so that no invoice may follow. forfeits: the same, "
         "and then the credit is lost"
     )
+    declined: _Hundredths = Field(default=0, description="It is not part of `total`")
+    decline_reason: str | None = None
+    decided_at: int | None = Field(default=None, description="Set if a decline or its withdrawal is the news")
+    only_if_told: bool = Field(default=False, description="Leave it out unless an earlier email had it")
 
 
 class CreditEmail(BaseModel):

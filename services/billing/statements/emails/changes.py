@@ -37,7 +37,9 @@ def summarize(statement: Statement) -> str:
         # A year's credit appears on all twelve statements once it is granted. That corrects none of them.
         is_judged_later = credit.is_of_month and cause == "uptime" and ("uptime", id, name, "") not in results
         if credit.total and not is_judged_later:
-            amount = format_amount(credit.total)
+            amount = format_amount(
+                credit.total - sum(one.amount for one in credit.parts if one.decline_reason)
+            )
             results[f"{cause}-credit", id, name, credit.currency] = amount, credit.is_under_review
     return json.encode(list(results.items())).decode()
 

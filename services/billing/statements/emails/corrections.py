@@ -99,7 +99,7 @@ def _read_bases(engine: Engine, account: str, zone: str) -> list[tuple[Row[Any],
         entries = read_entries(connection, *(subscription.id for subscription in known.subscriptions))
     for balance in compute_balances(entries):
         day = credit_day(balance.period, zone) or date.min
-        facts.append((day, f"{balance.credit} {balance.granted} {is_under_review(balance)}"))
+        facts.append((day, f"{balance.credit} {balance.payable} {is_under_review(balance)}"))
 
     def hash_until(month: date) -> str:
         earlier = sorted(fact for day, fact in facts if day < next_month(month))

@@ -1,4 +1,4 @@
-"""Emails an account when credits are approved, revised, or wait to be claimed.
+"""Emails an account when credits are approved, revised or declined, or wait to be claimed.
 
 The queue only names the credits. The email has them as they stand when it is written, and support leaves out
 what it has told before.
@@ -17,6 +17,7 @@ from sqlalchemy import Connection, Engine, Row, delete, select, update
 from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
 from garant.time import Instant, parse_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
+from services.billing.credits.email_queue import GATHER_MS
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.search import credit_subscription, read_last_revisions
@@ -27,7 +28,7 @@ from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, r
 from services.billing.statements.wording import name_credit, statement_locale
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import credit_queue
+from services.billing.tables import credit_queue, sent_statements
 from shared.calendar import day_start, local_date, next_month
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.queues import select_due
@@ -100,14 +101,31 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
     with read_transaction(engine) as connection:
         subscriptions = read_subscriptions(connection, list({credit_subscription(one) for one in before}))
         records = read_last_revisions(connection, before)
-        credits = [
-            _announce(one, subscriptions[one.subscription], before[one.credit], records[one.credit], zone)
-            for one in _without_history(connection, list(subscriptions), zone)
-            if one.credit in before
-            and one.account == subscriptions[one.subscription].started.account
-            and _is_worth_telling(one, today)
-        ]
+        recent = {one.credit: one for one in _without_history(connection, list(subscriptions), zone)}
+        entries = [one for one in read_entries(connection, *subscriptions) if one.credit in before]
+        decided = {
+            one.credit: one.booked_at for one in entries if one.decline_reason is not None and one.author
+        }
+        queued, credits = {(one.credit, one.due_at - GATHER_MS) for one in rows}, []
+        for one in (recent.get(each.credit, each) for each in compute_balances(entries)):
+            subscription, decided_at = subscriptions[one.subscription], decided.get(one.credit)
+            is_news = one.credit in recent and _is_worth_telling(one, today)
+            is_decided = (one.credit, decided_at) in queued and one.status_on(today) != "expired"
+            if is_decided and one.declined:
+                is_news = one.review != "unpromised" and (
+                    one.claimed or _is_on_statement(connection, one, zone)
+                )
+            if (is_news or is_decided) and one.account == subscription.started.account:
+                credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
+                credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
+                credits.append(credit)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax)
+
+
+def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) -> bool:
+    c, month = sent_statements.c, (credit_day(balance.period, zone) or date.min).replace(day=1)
+    sent = c.account == balance.account, c.month >= month, c.sent_at >= balance.booked_at
+    return connection.scalar(select(c.month).where(*sent)) is not None
 
 
 def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
@@ -154,9 +172,11 @@ def _announce(
         revision=max(balance.revisions),
         names={language: f"{name} ({how})" if how else name for language, (name, how) in names.items()},
         currency=balance.currency,
-        total=None if is_under_review(balance) else balance.granted,
+        total=None if is_under_review(balance) else balance.payable,
         approved_before=before,
         must_be_claimed=balance.is_unclaimed,
         claim_until=balance.claim_until,
         outcome=outcome,
+        declined=balance.declined,
+        decline_reason=balance.decline_reason,
     )
