@@ -114,6 +114,6 @@ def _adds_downtime(one: Candidate, spans: list[tuple[int, int]]) -> bool:
     match one.fact.event:
         case events.DowntimeCorrected(state="down", ends_at=end) | events.RequestsCounted(until=end):
             return bool(clip(spans, one.stated_at, end))
-        case events.TargetStateChanged(state="down"):
+        case events.TargetStateChanged(state="down") if not one.is_outside:  # a file lacks the others
             return one.stated_at < spans[-1][1]
     return False
