@@ -48,6 +48,8 @@ def test_every_text_is_used(folder: str) -> None:
     paths = [*Path(str(root)).rglob("*.py"), *root.joinpath("templates", folder).iterdir()]
     if folder == "layout":
         paths += [path for one in FOLDERS for path in root.joinpath("templates", one).iterdir()]
+    if folder == "goodwill":
+        paths += root.joinpath("templates", "credits").iterdir()
     if folder == "terms":
         paths += files("shared.terms.fields").iterdir()
     source = "\n".join(path.read_text() for path in paths if path.name.endswith((".py", ".html")))

@@ -160,6 +160,8 @@ class PageContext(ABC):
         cause, period = (cause, period) if cause else split_credit_id(credit)[1:]  # transfers have only an id
         if cause == "response":
             return self.locale.text("credit_for_response", ticket=split_credit_id(credit)[2])
+        if cause == "goodwill":
+            return self.locale.text("credit_for_goodwill")
         if cause == "outage":
             day = local_date(parse_instant(period), self.zone)
             return self.locale.text("credit_for_outage", day=self.locale.short_day(day))

@@ -16,7 +16,7 @@ from garant.client.billing.portal import OwnCreditRecord
 from garant.client.reading import takes_json
 from garant.client.status.account_month import AccountMonth
 from garant.events import Credit, TargetStateChanged
-from garant.events.codec import decode_credit
+from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from services.console.background.credit_explanations import CreditExplanations
@@ -28,6 +28,7 @@ from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
 from services.sla.audit.format_values import format_fraction
 from shared.calendar import local_date
+from shared.locales.locale import Locale, read_translations
 from shared.locations.monitors import REPORTED_BY
 from shared.terms.credit_periods import period_length
 from shared.terms.wording.locale import terms_locale
@@ -196,7 +197,7 @@ def _quote_promise(request: PageContext, found: Explanation) -> str:
 
 def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit:
     """The event that granted the credit, or last changed it."""
-    return decode_credit(msgspec.json.encode(record.event))
+    return decode_ledger_record(msgspec.json.encode(record.event))
 
 
 def _list_reporters(found: Explanation) -> list[tuple[str, str]]:
@@ -233,6 +234,10 @@ def add_explanation(
 ) -> dict[str, Any]:
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
     are more steps than the `after` that the browser already has. `read_month` gives a customer's month."""
+    if record.cause == "goodwill":  # it has a reason, and nothing to replay
+        texts = read_translations("services.console", "templates/goodwill", request.locale.language)
+        request.locale = Locale(request.locale.language, request.locale.translations | texts)
+        return {"record": record, "event": read_last_revision(record)}
     explanations: CreditExplanations = request.request.app.state.explanations
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)

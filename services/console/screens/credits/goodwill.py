@@ -1,0 +1,69 @@
+"""The form that gives goodwill, or takes a `credit` back. The query fills in its fields."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from hashlib import sha256
+from typing import Any
+
+from fastapi.responses import Response
+
+from garant.client.billing.credits import GIVE_GOODWILL, WITHDRAW_GOODWILL
+from garant.time import format_instant, parse_instant
+from services.console.pages.forms import local_moment
+from services.console.pages.renderer import read_locale
+from services.console.people import Role
+from services.console.screens.credits.screen import SCREEN, address_of, read_reason
+from services.console.staff.request import RequestContext, StaffRequest
+
+
+@SCREEN.get("/goodwill")
+def show(request: StaffRequest) -> Response:
+    asked = dict(request.request.query_params)
+    with suppress(ValueError):
+        asked["at"] = local_moment(parse_instant(asked.get("at", "")), request.zone)
+    request.form.values = {name: value for name, value in asked.items() if name != "key"}
+    return _render(request, preview=None)
+
+
+@SCREEN.post("/goodwill", Role.BILLING)
+def decide(request: StaffRequest) -> Response:
+    """Shows a preview, and acts once the person has confirmed that very preview."""
+    form, credit, preview, digest = request.form, request.form.values.get("credit"), None, ""
+    body = {"credit": credit, "all": "all" in form.values} if credit else _read_gift(request)
+    body |= {"reason": read_reason(form, "reason"), "author": request.person.id}
+    route = WITHDRAW_GOODWILL if credit else GIVE_GOODWILL
+    if not form.errors:
+        with form.sending():
+            preview = request.billing.call(route, body=body | {"dry_run": True})
+            digest = sha256(repr([body, *map(dict, preview.credits)]).encode()).hexdigest()
+            if preview.is_repeat or form.values.get("confirmed") == digest:
+                request.billing.call(route, body=body)
+                request.announce("credits")
+                credit = credit or preview.credits[0].credit
+                together = f"/credits?status=&q=goodwill/{credit.rpartition('/')[2]}"
+                return request.redirect(together if preview.credits[1:] else address_of(credit))
+            request.customers.read_names(one.account for one in preview.credits[:100])
+    return _render(request, preview=preview, digest=digest)
+
+
+def _read_gift(request: RequestContext) -> dict[str, Any]:
+    form = request.form
+    ids, target = form.ids("subscriptions"), form.line("target", required=False) or None
+    if bool(ids) == bool(target):
+        form.refuse("subscriptions", "goodwill_either")
+    at = form.moment("at", request.zone, required=False)
+    is_share = form.values.get("unit") == "percent"
+    size = {"percent": f"{form.percent('amount') or 0:f}"} if is_share else {"amount": form.amount("amount")}
+    return {
+        "goodwill": form.key,
+        "subscriptions": ids,
+        "target": target,
+        "at": at and format_instant(at),
+        **size,
+    }
+
+
+def _render(request: RequestContext, **values: Any) -> Response:
+    request.locale = read_locale(request.locale.language, "credits", "goodwill")
+    return request.render("goodwill/form.html", **values)
