@@ -15,6 +15,7 @@ from garant.time import HOUR, Instant
 from services.status.alerts import alert_dispatch
 from tests.alerts.installation import Installation, published, words
 from tests.console.portal_services import portal_services
+from tests.figures.exclusions import excluded
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import announced, started, terms_with
 
@@ -43,6 +44,14 @@ def test_all_customers_of_a_server_make_one_alert_at_half_and_one_at_nine_tenths
     assert here.alerts(86, "budget") == []
     assert here.titles(1, "budget") == ["90% of the error budget used: 1,000 customers"]
     assert here.alerts(60, "budget") == []
+
+
+def test_an_excluded_outage_alerts_only_for_the_customers_for_whom_it_counts(engine):
+    here = Installation(engine, started(), started("S-2", "A-2"))
+    here.down()
+    here.publish(excluded(here.now, here.now + HOUR, "S-1"))
+    assert here.titles(110, "budget") == ["Half of the error budget used: A-2"]
+    assert here.titles(60, "budget") == ["Half of the error budget used: A-1"]
 
 
 def test_of_two_thresholds_crossed_while_the_service_was_stopped_the_higher_is_reported(engine):

@@ -167,7 +167,6 @@ def subscription_month(
     touching = [span for each, _ in measured if clip(each.down_spans, *bounds) for span in each.down_spans]
     first, *_, last = sorted(at for span in (bounds, *touching) for at in span)
     exclusions = [*list_exclusions(view, first, min(max([end, *(each.ends_at for each in listed)]), now))]
-    recorded = SubscriptionView(subscription, history.targets, view.terms)
     corrections = _corrections(view, start, min(end, now))
     return SubscriptionMonth(
         subscription=subscription.subscription,
@@ -193,7 +192,7 @@ def subscription_month(
         termination=termination_right(view, month),
         zero_credits=zero_credits(SubscriptionView(subscription, history.targets, history.terms), month),
         exclusions=sorted(exclusions, key=lambda each: each.starts_at),
-        exclusion_cost=compute_cost(recorded, month, first, last, now) if exclusions else None,
+        exclusion_cost=compute_cost(view, month, first, last, now) if exclusions else None,
     )
 
 

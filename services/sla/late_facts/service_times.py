@@ -101,9 +101,9 @@ def sift_exclusions(
         ):
             # Downtime that is entered afterwards is judged first, or neither of the two would show an effect.
             after = (other.fact.offset + 1 for other in candidates if _adds_downtime(other, inside))
-            place = max([own.get(event.exclusion, one).not_before, *after])
+            one = one._replace(stated_at=inside[0][0], detail="exclusion", cause=event.cause)
             own[event.exclusion] = one._replace(
-                stated_at=inside[0][0], detail="exclusion", cause=event.cause, not_before=place
+                not_before=max([own.get(event.exclusion, one).not_before, *after])
             )
             yield own[event.exclusion]
         elif event.exclusion in own:
