@@ -26,6 +26,7 @@ from tests.oracle.compare import (
 from tests.oracle.history import Event
 from tests.oracle.model import Line, Oracle, end_of_history
 from tests.oracle.random_calendars import compare_support_hours
+from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
 from tests.oracle.support import ResponsePlan
@@ -58,7 +59,16 @@ V4_RULES = {
     *(f"{case} out of hours" for case in ("received", "raised", "lowered", "holiday", "always open")),
     "late credit out of hours",
 }
-SAMPLES: dict[object, Sequence[int]] = {compare_v3_history: V3_SAMPLE, compare_v4_history: V4_SAMPLE}
+EXCLUSION_SAMPLE = (0, 1, 2, 4, 5, 8, 14, 27, 37, 42, 58, 75)
+EXCLUSION_RULES = {
+    *(f"exclusion of {state}" for state in ("down", "up", "unmeasured", "requests")),
+    *("exclusion in limited maintenance", "EventRejected"),
+}
+SAMPLES: dict[object, Sequence[int]] = {
+    compare_exclusion_history: EXCLUSION_SAMPLE,
+    compare_v3_history: V3_SAMPLE,
+    compare_v4_history: V4_SAMPLE,
+}
 
 
 def choose_seeds(count: int, sample: Sequence[int] = ()) -> Sequence[int]:
@@ -82,7 +92,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
         (compare_v4_history, 500),
-        (compare_exclusion_history, 1_000),
+        (compare_exclusion_history, 200),
         (compare_probe_history, 100),
         (compare_support_hours, 10_000),
     ],
@@ -137,7 +147,11 @@ def cases_of_years(emitted: list[Event]) -> Iterator[str]:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("random_history", "sample", "rules"),
-    [(v3_history, V3_SAMPLE, V3_RULES), (v4_history, V4_SAMPLE, V4_RULES)],
+    [
+        (v3_history, V3_SAMPLE, V3_RULES),
+        (v4_history, V4_SAMPLE, V4_RULES),
+        (exclusion_history, EXCLUSION_SAMPLE, EXCLUSION_RULES),
+    ],
 )
 def test_the_sample_reaches_each_rule_of_its_form(
     random_history: Callable[[int], list[Line]], sample: Sequence[int], rules: set[str]

@@ -32,7 +32,7 @@ def excluded(start, end, subscriptions=None):
 
 def terms_of(**uptime):
     terms = terms_with()
-    return replace(terms, uptime=replace(terms.uptime, **uptime))
+    return replace(terms, outage=None, uptime=replace(terms.uptime, **uptime))
 
 
 def story_under(*outages, **uptime):
@@ -65,9 +65,9 @@ def test_an_exclusion_for_one_subscription_leaves_its_twin_alone_and_can_be_with
     story.record(started(subscription="S-2"))
     close_month(story)
     emitted = story.record(excluded(*OUTAGE, ("S-2",)))
-    assert (hours(emitted), [str(one.total) for one in granted(emitted)]) == ({"S-2": (0, 10)}, ["0.00"])
+    assert (hours(emitted), [one.total for one in granted(emitted)]) == ({"S-2": (0, 10)}, [0])
     emitted = story.record(WITHDRAWN)
-    assert (hours(emitted), [str(one.total) for one in granted(emitted)]) == ({"S-2": (10, 0)}, ["3.29"])
+    assert (hours(emitted), [one.total for one in granted(emitted)]) == ({"S-2": (10, 0)}, [329])
     assert story.record(WITHDRAWN) == []
 
 
