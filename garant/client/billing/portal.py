@@ -73,6 +73,7 @@ class OwnCredit(Answer):
     needs_release: bool = Field(default=False, description="Whether staff must still approve the credit")
     awaits_approval: bool = Field(default=False, description="Whether staff have yet to approve the claim")
     declined: MoneyText = "0.00"
+    payable: MoneyText | None = Field(default=None, description="`granted` minus `declined`")
     decline_reason: str | None = Field(default=None, description="Set while a decline stands")
 
 

@@ -15,6 +15,7 @@ from garant.client.billing.credits import (
     GET_CREDIT_REVIEWS,
     SETTLE_CREDIT,
     UNDO_SETTLEMENT,
+    WITHDRAW_DECLINES,
     ClaimResponse,
     CreditRecordResponse,
     LedgerEntryResponse,
@@ -103,13 +104,18 @@ def show(request: StaffRequest, credit: str) -> Response:
 
 
 def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
-    link = record.link
+    link, unpaid = record.link, parse_amount(record.open) + parse_amount(record.claimable)
+    declined = parse_amount(record.declined)
+    forfeited = parse_amount(record.written_off) - declined
     return request.render(
         "credit.html",
         history=_history(record),
         today=request.today.isoformat(),
         granted_on=local_date(parse_instant(record.booked_at), request.zone),
-        left=format_amount(parse_amount(record.open) + parse_amount(record.written_off)),
+        left=format_amount(parse_amount(record.open) + forfeited),
+        forfeited=format_amount(forfeited),
+        unpaid=format_amount(unpaid) if unpaid > 0 else "",
+        undeclined=format_amount(max(unpaid + declined, 0)),
         link=None if link is None else link_address(request.console, link.number),
         **add_explanation(request, record, read_month=partial(_read_month, request, record.account)),
     )
@@ -131,7 +137,7 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
     """What happened to a credit, in order: its ledger entries, its releases and its claim."""
     lines = []
     for one in record.entries:
-        note = None if one.kind == "write-off" else one.note  # billing's own words, in English
+        note = one.decline_reason if one.kind == "write-off" else one.note  # a forfeit's note is in English
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
         lines.append(CreditStep(one.booked_at, name_entry(one), one.author, note, one.amount, one.invoice))
@@ -154,6 +160,8 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
         return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
     if entry.kind == "deduction" or (entry.kind == "settlement" and entry.document):
         return "deduction" if is_less else "taken_back"
+    if entry.decline_reason is not None:
+        return "declined" if is_less else "decline_lowered" if entry.decline_reason else "reinstated"
     if entry.kind == "write-off":
         written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
         return written_off if is_less else "write_off_reversed"
@@ -194,8 +202,24 @@ def release(request: StaffRequest, credit: str) -> Response:
 
 @SCREEN.post("/{credit:path}/decline", Role.BILLING)
 def decline(request: StaffRequest, credit: str) -> Response:
-    """Writes off a held credit that the vendor never promised."""
-    request.billing.call(DECLINE_CREDITS, body={"credits": [credit], "author": request.person.id})
+    """Declines the unpaid part of a credit. Only a credit that was never promised needs no reason."""
+    form, record = request.form, request.billing.call(GET_CREDIT, credit)
+    is_hidden = record.held and record.review == "unpromised"
+    reason = read_reason(form, "decline_reason", required=not is_hidden) or None
+    if not form.errors:
+        with form.sending():
+            seen = {credit: form.values["seen"]} if "seen" in form.values else {}
+            body = {"credits": [credit], "author": request.person.id, "reason": reason, "amounts": seen}
+            request.billing.call(DECLINE_CREDITS, body=body)
+            request.announce("credits")
+            return request.redirect(address_of(credit))
+    return _render(request, record)
+
+
+@SCREEN.post("/{credit:path}/reinstate", Role.BILLING)
+def reinstate(request: StaffRequest, credit: str) -> Response:
+    """Takes the decline of a credit back."""
+    request.billing.call(WITHDRAW_DECLINES, body={"credits": [credit], "author": request.person.id})
     request.announce("credits")
     return request.redirect(address_of(credit))
 
