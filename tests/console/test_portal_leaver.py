@@ -1,7 +1,8 @@
-"""What the portal tells a leaving customer about a credit that the terms forfeit."""
+"""What the portal tells a leaving customer about a credit that the terms forfeit, and about goodwill."""
 
 import pytest
 
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import credit
 from tests.console.test_portal_pages import read, services, unexplained  # noqa: F401
 
@@ -15,3 +16,13 @@ def test_a_leaver_reads_how_much_of_a_credit_does_not_lapse(services, read):  # 
     words = read("/credits/S-9/uptime/2026-10", "A-1")
     assert "CHF 100.00 of it doesn" in words
     assert "next subscription invoice" not in words
+
+
+def test_a_customer_reads_why_goodwill_was_given_and_taken_back(services, read):  # noqa: F811
+    id = give_goodwill(services.billing, "Sorry for Monday")
+    assert "Goodwill credit" in read("/credits")
+    assert "Sorry for Monday" in read(f"/credits/{id}")
+    take_goodwill_back(services.billing, id)
+    words = read(f"/credits/{id}")
+    assert "Taken back: Wrong customer" in words
+    assert not any(word in words for word in ("staff-7", "recalculation"))

@@ -249,7 +249,8 @@ class _Writer:
                 is_strong=not credit.is_under_review,
             ),
             Cell(
-                ". ".join(states) or self._text("outcome_withdrawn"),
+                ". ".join(states)
+                or self._text("outcome_revoked" if credit.cause == "goodwill" else "outcome_withdrawn"),
                 "; ".join(revisions) if len(revisions) > 1 else "",
                 is_strong=any(one.outcome == "claimable" for one in credit.parts),
             ),

@@ -24,7 +24,7 @@ def name_credit(
     credit: str, calculation: Mapping[str, Any], currency: str, locale: Locale, zone: str
 ) -> tuple[str, str]:
     """What the credit with this id is for, and how much of the fee it is, as an invoice says it. Goodwill
-    has its reason instead, which invoices leave out."""
+    has its reasons instead, which invoices leave out."""
     # A correction that leaves the amount as it is makes no revision, so these two may be out of date.
     calculation = {
         name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
@@ -33,5 +33,8 @@ def name_credit(
     line = InvoiceLine("deduction", Amount(0), credit=credit, cause=cause, period=period)
     name, how = describe_credit(line, {"calculation": calculation}, locale, currency, zone)
     if cause == "goodwill":
-        how = " ".join(calculation.get("reason", "").split())
+        how = calculation.get("reason", "")
+        if reason := calculation.get("withdrawal_reason"):
+            how += f" · {locale.text('goodwill_withdrawn', reason=reason)}"
+        how = " ".join(how.split())
     return name, how

@@ -36,6 +36,7 @@ from shared.requests.support.customer_emails import (
     StatementCorrection,
     StatementEmail,
 )
+from shared.terms.credit_periods import split_credit_id
 
 log = structlog.get_logger()
 
@@ -126,6 +127,7 @@ def _credit_values(
         "subscription": names.get(credit.subscription, credit.subscription),
         "total": money(credit.total),
         "before": money(before) if before and credit.total not in (before, None) else "",
+        "is_goodwill": split_credit_id(credit.credit)[1] == "goodwill",
         "is_withdrawn": credit.total == 0,
         "must_be_claimed": credit.must_be_claimed and credit.total != 0,
         "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",

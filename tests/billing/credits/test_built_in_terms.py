@@ -11,11 +11,13 @@ from msgspec.structs import replace
 
 from garant.errors import NotFound
 from garant.events import terms_event
-from garant.terms import BUILT_IN, Claim, CreditTerms
+from garant.terms import BUILT_IN, BUILT_IN_VERSION, Claim, CreditTerms
 from services.billing.credits.holds.store import review_built_in_credits
+from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.portal_api import portal_routes
 from services.billing.subscriptions.quota_warnings import list_warnings, store_warning
 from tests.billing.credits.test_unmeasured_credits import CREDIT, consume
+from tests.billing.goodwill import give_goodwill
 from tests.billing.helper import ON_BOTH, RULES, lines, quota_warning
 from tests.billing.statement_services import statement_services
 from tests.billing.statements.test_statements import OUTAGE, close_november, read
@@ -101,3 +103,11 @@ def test_a_declined_credit_waits_for_nobody_and_is_never_approved(billing, progr
     assert (billing.unsettled(), billing.open_amounts(), approved(billing)) == ([], {CREDIT: "0.00"}, [])
     consume(billing, story.record(changed("2026-11-01", price="2400.00")))
     assert billing.held_amounts() == {CREDIT: "6.58"}
+
+
+def test_goodwill_is_neither_held_nor_hidden_before_the_own_terms_begin(billing):
+    billing.start()
+    give_goodwill(billing, f"For the outage of {BUILT_IN_VERSION}")
+    answer(billing)
+    give_goodwill(billing)
+    assert (billing.held(), billing.read(find_hidden_credits, "A-1")) == ([], set())

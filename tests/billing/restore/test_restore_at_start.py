@@ -18,15 +18,18 @@ from garant.events.sla import QuarterFigures
 from garant.events.terms import terms_event
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
+from services.billing.restore.database import restore_database
 from services.billing.restore.hold import hold_invoicing
+from services.billing.settings import BillingSettings
 from services.billing.subscriptions.awaited_months import find_awaited_months
 from services.billing.subscriptions.store import read_subscription, record_event
-from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
-from shared.database import wall_clock
+from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, credit_outbox
+from shared.database import wall_clock, write_transaction
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, CREDITS, MONTHS, TERMS_EVENTS
 from tests.archive.test_align_database import publish as publish_outboxes
+from tests.billing.goodwill import give_goodwill
 from tests.billing.helper import CREDIT, billing_database, credit, month_closed, started
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, issue_credit_note, move_to, rules_with_seller
@@ -185,3 +188,17 @@ async def test_no_money_moves_before_kafka_has_answered_once(
             await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
         assert await service.granted() == {"2025-11": "20.00"}
     assert it.open_amounts() == {CREDIT: "20.00"}
+
+
+def test_goodwill_comes_back_whether_kafka_or_the_database_has_lost_it(
+    topics: KafkaSettings, it: Restorable
+) -> None:
+    publish_outboxes(topics, it.engine, EVENT_OUTBOX)
+    it.dump()
+    id = give_goodwill(it)
+    with write_transaction(it.engine) as connection:  # Kafka acknowledged the event, and then lost it
+        connection.execute(credit_outbox.update().values(sent_at=it.clock()))
+    restore_database(topics, it.engine, BillingSettings(), None, it.clock)
+    lose_database(it, topics)
+    restore_database(topics, it.engine, BillingSettings(), None, it.clock)
+    assert (it.open_amounts(), len(it.published())) == ({id: "20.00"}, 1)

@@ -29,6 +29,7 @@ from services.support.subscriptions.store import apply_subscription_event
 from services.support.tables import outgoing_emails
 from services.support.tickets.people.erase_contact import erase_contact
 from shared.database import write_transaction
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.released_database import upgraded_billing
@@ -397,3 +398,16 @@ async def test_a_leaver_is_told_whether_a_forfeiting_credit_lapses(post, ends_on
     post.billing.cancel(ends_on)
     post.billing.book(credit("5.00", period="2026-11", rule="none", at_end="forfeited"))
     assert outcome in await post.text()
+
+
+async def test_goodwill_and_its_withdrawal_are_told_with_their_reasons(post):
+    post.switch(credits=True)
+    post.services.at("2026-11-10 10:00")
+    id = give_goodwill(post.billing, "Sorry\n| for Monday")
+    text = await post.text()
+    assert "Goodwill credit (Sorry ¦ for Monday)" in text
+    assert not any(word in text for word in ("fall short", "staff-7"))
+    take_goodwill_back(post.billing, id)
+    text = await post.text()
+    assert "Taken back: Wrong customer" in text
+    assert "recalculated" not in text

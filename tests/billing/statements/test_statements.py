@@ -21,6 +21,7 @@ from shared.locales.locale import LANGUAGES
 from shared.web.support_client import SupportClient
 from tests.audit.test_evidence_check import check, evidence
 from tests.billing.customers.test_seller_abroad import BARE, client
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import RULES, credit
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import put, text_of
@@ -283,3 +284,16 @@ def test_paper_and_tax_follow_the_country(services, billing, country, seller, in
 )
 def test_an_id_that_only_repeats_the_name_is_no_customer_number(account, name, is_printed):
     assert is_customer_number(account, name) == is_printed
+
+
+def test_goodwill_has_its_reasons_and_leaves_the_evidence_valid(services, billing, tmp_path):
+    id = give_goodwill(billing, "#Sorry *really*")
+    close_november(services)
+    kept = services.http.get(f"{NOVEMBER}/pdf", params={"language": "en"}).content
+    assert all(words in text_of(kept) for words in ("Goodwill credit", "#Sorry *really*"))
+    assert "staff-7" not in services.http.get(NOVEMBER).text
+    assert check(tmp_path, evidence(services.story.entries), kept)[0] == 0
+    take_goodwill_back(billing, id)
+    text = read(services.http)
+    assert "Taken back: Wrong" in text
+    assert "recalculation" not in text

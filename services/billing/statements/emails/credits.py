@@ -157,10 +157,9 @@ def _announce(
 ) -> AnnouncedCredit:
     # The cap explains an amount that is lower than the customer expects.
     cap = None if is_under_review(balance) else record["calculation"].get("cap")
+    told = record["calculation"] if balance.cause == "goodwill" else {"cap": cap} if cap else {}
     names = {
-        one: name_credit(
-            balance.credit, {"cap": cap} if cap else {}, balance.currency, statement_locale(one), zone
-        )
+        one: name_credit(balance.credit, told, balance.currency, statement_locale(one), zone)
         for one in LANGUAGES
     }
     outcome: CreditOutcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
