@@ -296,7 +296,7 @@ class _Writer:
                 ]
                 for each in one.exclusions
             ]
-            columns = self._columns(start=44, end=41, targets=59, duration=-26)
+            columns = self._columns(start=44, end=41, targets=59, downtime=-26)
             yield Part(" · ".join(filter(None, (title, self._shared_text("exclusions")))), columns, rows)
         if corrections := one.corrections if one.notable_corrections is None else one.notable_corrections:
             rows = [
