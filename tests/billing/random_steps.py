@@ -68,6 +68,7 @@ def random_steps(billing, seed, steps, every=30, more=(), conditions=dict):
             billing.engine, chance.choice(("released", "invoiced-elsewhere")), id, billing.clock
         ),
         lambda id: chance.random() < 0.3 and set_invoice_from(billing.engine, id, day(), billing.clock),
+        lambda id: chance.choice((billing.decline, billing.reinstate))(f"{id}/uptime/2025-11"),
         *more,
     ]
     for id in IDS[:-1]:

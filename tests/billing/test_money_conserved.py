@@ -1,5 +1,5 @@
-"""Credits are booked, held, released, deducted and voided in random order: the sum of all money stays
-right."""
+"""Credits are booked, held, released, declined, deducted and voided in random order: the sum of all money
+stays right."""
 
 from __future__ import annotations
 
@@ -36,6 +36,7 @@ STEPS = st.lists(
         st.tuples(st.just("issue_next"), st.integers(0, 2)),
         st.tuples(st.just("void_one"), st.integers(0, 5), st.booleans()),
         st.tuples(st.just("release_one"), st.integers(0, 3)),
+        st.tuples(st.just("decline_all"), st.integers(0, 2), st.sampled_from(["Overdue invoices", ""])),
         st.tuples(st.just("sleep"), st.sampled_from([DAY // 3, DAY])),
     ),
     min_size=5,
@@ -107,6 +108,10 @@ class Example(Billing):
         if waiting:
             assert self.release(waiting[choice % len(waiting)], f"R-{next(self.offset)}") is True
 
+    def decline_all(self, index: int, reason: str) -> None:
+        for id in self.open_amounts(self.names[index]):
+            self.decline(id, reason)
+
     def sleep(self, ms: int) -> None:
         self.clock.now = Instant(self.clock.now + ms)
 
@@ -122,7 +127,8 @@ class Example(Billing):
             valid = [one for one in invoices if one.voided_at is None]
             deducted = -sum(line.amount for one in valid for line in one.lines if line.credit)
             open_amount = sum(one.open for one in deductible) + sum(self.held_of(index).values())
-            assert granted == sum(one.granted for one in balances) == deducted + open_amount
+            declined = sum(one.declined for one in balances)
+            assert granted == sum(one.granted for one in balances) == deducted + open_amount + declined
             assert all(0 <= one.total <= 700 for one in invoices)
             assert not any(one.incomplete for one in balances)
 

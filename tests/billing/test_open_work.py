@@ -64,7 +64,7 @@ def plain_pending(connection, through):
 
 def compare_with_plain_reading(connection, through):
     balances = sorted(compute_balances(read_entries(connection, *IDS)), key=lambda one: -one.number)
-    for status in (None, "held", "open", "deducted"):
+    for status in (None, "held", "open", "deducted", "written-off"):
         expected = [one for one in balances if status in (None, one.status)]
         assert find_credits(connection, status) == expected
         for first in expected[:1]:

@@ -103,6 +103,9 @@ def test_a_declined_credit_waits_for_nobody_and_is_never_approved(billing, progr
     assert (billing.unsettled(), billing.open_amounts(), approved(billing)) == ([], {CREDIT: "0.00"}, [])
     consume(billing, story.record(changed("2026-11-01", price="2400.00")))
     assert billing.held_amounts() == {CREDIT: "6.58"}
+    garant("credit decline --all --by anna")
+    garant(f"credit decline {CREDIT} --undo --by anna")
+    assert billing.held_amounts() == {CREDIT: "6.58"}
 
 
 def test_goodwill_is_neither_held_nor_hidden_before_the_own_terms_begin(billing):

@@ -16,13 +16,15 @@ from garant.events.codec import decode_credit, encode
 from garant.money import Amount, format_amount
 from garant.time import DAY
 from services.billing.credits.balances import is_deductible
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.events import publish_approved
+from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.search import find_credits, read_credit
 from services.billing.credits.write_offs.declines import book_decline
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
-from services.billing.tables import EVENT_OUTBOX
+from services.billing.tables import EVENT_OUTBOX, credit_reviews
 from shared.calendar import local_date
 from shared.database import write_transaction
 from tests.billing.credits.test_write_offs import LOST
@@ -127,6 +129,31 @@ def test_only_a_deadline_that_passed_during_the_decline_is_waived(billing, amoun
     assert (state(it)[0], findings(it)) == (status, [])
 
 
+def test_a_claim_awaits_approval_again_once_its_decline_is_taken_back(billing):
+    it = Restorable(billing.engine, billing.clock)
+    it.dump()
+    it.start()
+    it.book(credit("50.00", claim={"until": "2026-01-20"}))
+    record_claim(it.engine, "S-1", Claim(CREDIT, "anna"), "C-1", RULES.zone, it.clock, True)
+    for step, held in ((it.decline, []), (it.reinstate, ["claim"])):
+        step()
+        it.clock.now += 10 * DAY
+        it.restore()
+        assert ([one.review for one in it.held()], approved(it)[-1][2], findings(it)) == (held, "0.00", [])
+
+
+@ON_BOTH
+def test_a_decline_ends_the_review_of_the_customers_figures(billing):
+    billing.start()
+    billing.book(credit("50.00"))
+    review = {"entry": balance(billing).number, "reason": "unmeasured"}
+    with write_transaction(billing.engine) as connection:
+        connection.execute(credit_reviews.insert(), review)
+    for step, held in ((billing.decline, []), (billing.reinstate, [CREDIT])):
+        step()
+        assert billing.read(read_credit_reviews, "A-1", date.min).held == held
+
+
 def test_a_forfeited_part_is_not_paid_in_place_of_the_declined_part(billing):
     billing.start(term="month", price="20.00", starts_on="2025-12-01")
     billing.cancel("2026-01-01")
@@ -187,7 +214,7 @@ def test_no_step_of_a_restore_lets_an_invoice_pay_a_declined_credit(billing, is_
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(tries(10)))
+@pytest.mark.parametrize("seed", range(tries(40)))
 def test_any_history_of_declines_is_verified_listed_and_restored(billing, seed):
     it, chance = Restorable(billing.engine, billing.clock), random.Random(seed)
     conditions = chance.choice([{}, {"claim": {"until": "2026-01-20"}}])

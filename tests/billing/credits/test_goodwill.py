@@ -211,3 +211,12 @@ def test_a_leaver_gets_a_credit_note(it: Restorable, http: TestClient, tmp_path:
     assert it.read(read_ledger_figures, []).goodwill == {"CHF": 1_000}
     assert issue_credit_notes(it.engine, it.rules, it.clock) == ["2026-000002"]
     assert it.open_amounts() == {id: "0.00"}
+
+
+def test_declined_goodwill_is_not_reported_and_leaves_no_debt(it: Restorable, http: TestClient) -> None:
+    id = give_one(http)
+    it.decline(id)
+    for step in (it.restore, lambda: take_back(http, id), it.restore):
+        step()
+        assert http.get("/goodwill").json()["total"] == {"CHF": "0.00"}
+        assert (it.open_amounts(), it.published()[-1].event.total, verify(it)) == ({id: "0.00"}, 0, set())

@@ -26,6 +26,7 @@ from garant.events import CreditSettled
 from garant.money import Amount, format_amount, parse_amount
 from garant.time import HOUR
 from services.billing.credits.limits import CreditLimits
+from services.billing.credits.search import find_credits
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.invoices.issue import issue_final_invoice
 from services.billing.invoices.price_waivers import waive_price_rises
@@ -122,6 +123,12 @@ class CustomerPays(RuleBasedStateMachine):
             amount = format_amount(total - totals[-1])
             self.it.book(credit(amount, total=format_amount(total), revision=len(totals), period=period))
             totals.append(total)
+
+    @precondition(lambda self: self.it.open_amounts())
+    @rule(choice=st.integers(0, 2), reason=st.sampled_from(["Overdue invoices", "Misuse", ""]))
+    def decline_or_take_back(self, choice: int, reason: str) -> None:
+        credits = list(self.it.open_amounts())
+        self.it.decline(credits[choice % len(credits)], reason)
 
     @precondition(lambda self: self.it.held())
     @rule()
@@ -290,6 +297,7 @@ class CustomerPays(RuleBasedStateMachine):
         assert {reason for _, _, reason in unsettled} <= {"cannot-be-taken-back"}
         paid -= sum(parse_amount(amount) for _, amount, _ in unsettled)
         due = sum(map(self.cost_of, range(TERMS))) - sum(totals[-1] for totals in self.totals.values())
+        due += sum(one.declined for one in self.it.read(find_credits))
         rounding = Fraction(TERMS, 2)
         assert due - self.waived - rounding <= paid
         # A waiver gives no more than the rise, which may have shrunk since.

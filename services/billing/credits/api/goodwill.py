@@ -20,6 +20,7 @@ from services.billing.credits.goodwill import GIVEN, plan_goodwill, plan_withdra
 from services.billing.credits.ledger import book_decided, lock_bookings
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import read_credit
+from services.billing.credits.write_offs.declines import IS_DECLINE
 from services.billing.tables import ledger_entries
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
@@ -69,12 +70,13 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
 
     @routes.get("/goodwill", response_model=GoodwillSums)
     def sum_up(first: AnyId = "0000-01", last: AnyId = "9999-12", account: AnyId | None = None) -> Any:
-        """Sums the goodwill that was given from the month `first` to `last`, and was not taken back."""
+        """Sums the goodwill given from the month `first` to `last`, unless taken back or declined."""
         total = Counter[str]()
         months, accounts = defaultdict[str, Counter[str]](Counter), defaultdict[str, Counter[str]](Counter)
         query = select(*ledger_entries.c["account", "period", "currency", "amount"])
+        query = query.where((ledger_entries.c.kind == "credit") | IS_DECLINE)
         with read_transaction(engine) as connection:
-            for row in connection.execute(query.filter_by(cause=GOODWILL, kind="credit")):
+            for row in connection.execute(query.filter_by(cause=GOODWILL)):
                 month = f"{local_date(parse_instant(row.period), limits.zone):%Y-%m}"
                 if first <= month <= last and account in (None, row.account):
                     for sums in (total, months[month], accounts[row.account]):
