@@ -93,8 +93,6 @@ class LedgerEntry(Struct, frozen=True):
     settlement_key: str | None = None
     decline_reason: str | None = None
     """Set if this write-off changes how much is declined. It is empty if the decline is taken back."""
-    is_early: bool = False
-    """Whether this decline belongs to a credit that a restore has not finished booking."""
 
     @property
     def is_undo(self) -> bool:
@@ -160,7 +158,8 @@ class CreditBalance(Struct, frozen=True):
     """The amount that staff have declined. It is not part of `written_off`, which an invoice may deduct."""
     decline_reason: str | None = None
     """The reason while a decline stands, even if the credit has since fallen so far that `declined` is 0."""
-    is_restoring: bool = False
+    declined_revision: int = 0
+    """The revision at which the decline last changed. A restore books the decline before that revision."""
 
     @property
     def payable(self) -> Amount:
@@ -204,8 +203,8 @@ class CreditBalance(Struct, frozen=True):
     def incomplete(self) -> bool:
         """Whether revisions of the credit are missing, or their amounts do not add up to the total in the
         last revision. Invoices neither deduct an incomplete credit nor take it back."""
-        every_revision = tuple(range(1, len(self.revisions) + 1))
-        return self.revisions != every_revision or self.granted != self.last_total or self.is_restoring
+        every_revision = tuple(range(1, max(len(self.revisions), self.declined_revision) + 1))
+        return self.revisions != every_revision or self.granted != self.last_total
 
     @property
     def needs_release(self) -> bool:
@@ -257,7 +256,8 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
             raise ValueError(f"ledger entry {entry.sequence} uses {entry.credit}, which was never booked")
         elif entry.decline_reason is not None:
             left, why = Amount(before.declined - entry.amount), entry.decline_reason or None
-            balances[key] = replace(before, declined=left, decline_reason=why, is_restoring=entry.is_early)
+            revision = int(str(entry.settlement_key).rpartition("/")[2])
+            balances[key] = replace(before, declined=left, decline_reason=why, declined_revision=revision)
         elif entry.kind == "write-off":
             balances[key] = replace(before, written_off=Amount(before.written_off - entry.amount))
         elif entry.kind == "settlement":

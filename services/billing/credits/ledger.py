@@ -127,11 +127,9 @@ IS_CLAIMED = (
 )
 """The SQL condition that a ledger entry belongs to a credit with an accepted claim."""
 
-_is_decline = and_(write_offs.c.entry.is_not(None), IS_DECLINE)
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
-    "decline_reason": case((_is_decline, ledger_entries.c.note)),
-    "is_early": and_(_is_decline, ledger_entries.c.credit.in_(select(unbooked_events.c.credit))),
+    "decline_reason": case((write_offs.c.entry.is_not(None) & IS_DECLINE, ledger_entries.c.note)),
     "held": IS_HELD,
     "has_claim_hold": HAS_CLAIM_HOLD,
     "review": case((NEEDS_REVIEW, credit_reviews.c.reason), (HAS_CLAIM_HOLD, "claim")),

@@ -96,7 +96,7 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
 
 def restore_decline(connection: Connection, event: CreditApproved | CreditSettled, sequence: int) -> None:
     """Books the decline in `event`, if any, as soon as the ledger has a revision of its credit. The credit
-    then counts as incomplete until all its events are booked, so nothing pays it meanwhile."""
+    then counts as incomplete until the declined revision is booked, so nothing pays it meanwhile."""
     if isinstance(event, CreditApproved) and event.decision and event.decision.kind == DECLINE:
         last = select(func.max(ledger_entries.c.revision)).filter_by(credit=event.credit)
         if revision := connection.scalar(last):

@@ -213,6 +213,18 @@ def test_no_step_of_a_restore_lets_an_invoice_pay_a_declined_credit(billing, is_
     assert (state(it), it.published(), findings(it)) == (("held", 10_00, 20_00), published[1], [])
 
 
+def test_a_restored_payment_of_an_increase_does_not_lower_the_decline(billing):
+    it = Restorable(billing.engine, billing.clock)
+    it.dump()
+    it.book(credit("50.00"))
+    it.decline()
+    revise(it, 70_00)
+    it.release()
+    it.settle(CREDIT, "20.00")
+    it.restore()
+    assert (state(it), findings(it)) == (("written-off", 0, 50_00), [])
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(tries(40)))
 def test_any_history_of_declines_is_verified_listed_and_restored(billing, seed):

@@ -21,7 +21,7 @@ from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.write_offs.entries import add_write_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import claims, credit_reviews, ledger_entries
+from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events
 from shared.calendar import local_date
 from shared.database import insert_all
 
@@ -34,7 +34,8 @@ def book_decline(
 ) -> None:
     """Brings the credit's declined amount to that of `decision`. A restore gives the number of its `event`,
     which is booked once. The caller must hold the lock of the subscription."""
-    key = f"write-off/{DECLINE}/{event or uuid4()}"
+    revision = of.revision if isinstance(of, CreditApproved) else max(of.revisions)
+    key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # `compute_balances` reads the revision
     sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
     of_credit = _entry.subscription == of.subscription, _entry.credit == of.credit
     booked, is_repeat = connection.execute(sums.where(*of_credit, IS_DECLINE)).one()
@@ -66,10 +67,13 @@ def lower_decline(connection: Connection, balance: CreditBalance, by: int, now: 
 def adjust_declines(connection: Connection, entries: Sequence[LedgerEntry], now: Instant) -> None:
     """Keeps the declines among `entries` from costing the customer more than was declined. A decline shrinks
     with its credit, and a credit that was declined on the last day for its claim counts as claimed."""
-    for balance in (one for one in compute_balances(entries) if not one.incomplete):
+    for balance in (one for one in compute_balances(entries) if one.declined_revision):
+        unbooked = select(unbooked_events).filter_by(subscription=balance.subscription, credit=balance.credit)
+        if balance.incomplete or connection.execute(unbooked).first():
+            continue  # a restore books a payment before the revision that allowed it
         lower_decline(connection, balance, -balance.open - balance.written_off, now)
         changes = [one for one in entries if one.credit == balance.credit and one.decline_reason is not None]
-        if not (changes and balance.claimable and balance.claim_until):
+        if not (balance.claimable and balance.claim_until):
             continue
         zone = accepted_terms(connection).zone
         days = [local_date(at, zone) for at in (*(one.booked_at for one in changes), now)]
