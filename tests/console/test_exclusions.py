@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
+from unittest.mock import Mock
 
+from msgspec import to_builtins
 from playwright.sync_api import Page, expect
 
 from garant.client import BILLING, STATUS
+from garant.terms import Clause, Texts
+from services.console.screens.targets.exclusions import begin_exclusion
 from tests.console.conftest import find_accessibility_problems
 
 
@@ -58,3 +62,12 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
     olga.get_by_label("vintners").uncheck()
     olga.get_by_role("button", name="Preview credits").click()
     expect(olga.get_by_text("Choose at least one subscription")).to_be_visible()
+
+
+def test_each_clause_is_offered_once_in_the_vendors_language() -> None:
+    terms = {"clauses": [to_builtins(Clause(Texts("Force majeure", "Höhere Gewalt"), Texts("Floods")))]}
+    request = Mock(profile=Mock(language="de"), start=lambda _: list)
+    request.request.query_params.getlist.return_value = []
+    request.status.call.return_value = [Mock(terms=one) for one in ({}, terms, terms)]
+    begin_exclusion(request, "cellar")
+    assert request.render.call_args.kwargs["clauses"] == [("Höhere Gewalt", "Höhere Gewalt")]
