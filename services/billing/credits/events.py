@@ -62,7 +62,7 @@ def publish_all_approved(
     approved, events = _read_approved(connection, {one.subscription for one in balances}), []
     for balance in balances:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
-        total = before = sum(one.amount for one in earlier)
+        total = before = sum(int(one.amount) for one in earlier)
         if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
             is_waiting = balance.is_unclaimed or balance.held
             total = min(before, balance.payable - balance.claimable) if is_waiting else balance.payable
