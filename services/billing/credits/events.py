@@ -108,8 +108,8 @@ def record_use(
     document: str,
     of: CreditBalance | LedgerEntry | UnsettledCredit,
     amount: int,
-    /,
     decision: CreditDecision | None = None,
+    /,
     **entry: Any,
 ) -> None:
     """Adds a ledger entry that changes the open amount of the credit `of` by `amount`, and publishes
