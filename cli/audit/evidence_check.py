@@ -20,8 +20,8 @@ from garant.money import Amount, format_amount
 from services.sla.audit.evidence.comparison import compare_files, describe_figure, find_revised
 from services.sla.audit.evidence.other_versions import explain_by_versions
 from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
-from services.sla.audit.excluded_downtime import ExcludedDowntime, describe_excluded, find_excluded
-from services.sla.audit.format_values import format_local_time
+from services.sla.audit.format_values import describe_excluded, format_local_time
+from services.sla.figures.excluded_downtime import ExcludedDowntime, find_excluded
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import tzdata_version
 from shared.security.signatures import BadSignature, read_public_keys

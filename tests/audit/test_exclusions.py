@@ -10,6 +10,7 @@ from rich.console import Console
 
 from cli.audit.checks.published_changes import read_changes
 from cli.audit.explanation_page import print_explanation
+from garant.events import RequestsCounted
 from garant.events.codec import encode, encode_state
 from garant.time import HOUR
 from services.sla.audit.explain.credit_proof import explain_from_checkpoints
@@ -26,6 +27,7 @@ from tests.audit.example_journal import credits
 from tests.audit.test_checkpoints import garant, record, wrong_checkpoints
 from tests.audit.test_evidence import Entries, events_in, file_of
 from tests.audit.test_evidence_check import check, evidence
+from tests.audit.test_late_facts import BY_REQUESTS, begun, finish
 from tests.audit.test_what_if import EXACT, amounts, what_if
 from tests.figures.exclusions import CAUSE, excluded, withdrawn
 from tests.sla.story import close_month, instant, november, observed, started
@@ -75,6 +77,14 @@ def test_an_explanation_has_the_whole_outage_the_excluded_part_its_cause_and_cos
     assert found.revisions[-1].cause == f"exclusion by olga: {CAUSE}"
     down = [(one.starts_at, one.ends_at) for one in found.target_periods if one.state == "down"]
     assert down == [tuple(map(instant, OUTAGE))] == [tuple(one.event.at for one in found.changes)]
+
+
+def test_excluded_failed_requests_are_dated_by_their_interval():
+    story, interval = finish(begun(BY_REQUESTS)), tuple(map(instant, OUTAGE))
+    story.record(RequestsCounted("app", *interval, 100, 50), excluded(*OUTAGE))
+    (one,) = explained(story, UPTIME)[0].exclusions
+    assert (one.down_from, one.down_until) == (one.starts_at, one.ends_at) == interval
+    assert one.down_ms == one.excluded_ms == 25 * HOUR
 
 
 def test_a_month_does_not_call_an_exclusion_maintenance():

@@ -26,6 +26,17 @@ def test_an_exclusion_made_in_advance_and_its_withdrawal_are_shown_in_full(langu
         assert CAUSE in word_late_fact(for_customer(fact), language, "UTC").what
 
 
+@pytest.mark.parametrize(("until", "credit"), [("2026-11-11 00:00", "0.00"), ("2026-12-03 00:00", "3.29")])
+@pytest.mark.parametrize("in_advance", [False, True])
+def test_an_exclusion_that_changes_no_credit_is_marked_in_open_and_closed_months(until, credit, in_advance):
+    story, hour = begun(), excluded(OUTAGE[0], "2026-11-10 09:00")
+    story.record(*[hour] * in_advance)
+    story.observe("2026-11-01 00:00", until, OUTAGE)
+    story.record(hour)
+    assert effects(late(story)) == [("correction", "2026-11", 12, 11, credit, credit)]
+    assert not is_harmless(late(story)[0])
+
+
 def test_an_exclusion_is_marked_if_its_downtime_is_entered_afterwards():
     story = finish(begun())
     story.at(LATER).record(excluded(*OUTAGE), corrected(*OUTAGE, "down"))

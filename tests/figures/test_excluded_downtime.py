@@ -1,16 +1,19 @@
 """A customer's figures keep an excluded outage, and say why it does not count and what that has cost."""
 
+from datetime import date
+
 import pytest
 from msgspec.structs import replace
 
 from garant import events
+from garant.events.terms import terms_event
 from garant.time import HOUR
 from services.sla.figures.budgets import budget_of
 from tests.audit.test_late_facts import BY_REQUESTS, OUTAGE, TERMS, begun, finish
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.figures.exclusions import CAUSE, excluded, withdrawn
 from tests.figures.test_account_month import read
-from tests.sla.story import announced, instant, observed, started, state
+from tests.sla.story import announced, close_month, instant, november, observed, started, state
 
 
 def cost_of(month):
@@ -72,6 +75,13 @@ def test_both_months_of_a_long_outage_show_what_its_exclusion_cost():
     story.record(excluded("2026-12-01 01:00", "2026-12-03 00:00"))
     for name in "2026-11", "2026-12":
         assert cost_of(read(story, name).subscriptions[0])[1:3] == (0, lost.total)
+
+
+def test_a_month_in_which_nothing_was_promised_names_no_credit():
+    close_month(story := november(("2026-11-10 00:00", "2026-11-12 02:00")))
+    story.record(terms_event("1", date(2027, 6, 1), False, TERMS, built_in_applied=False), excluded(*OUTAGE))
+    (month,) = read(story).subscriptions
+    assert (month.uptime, month.exclusions[0].cause, month.exclusion_cost) == (None, CAUSE, None)
 
 
 def test_a_month_that_is_wholly_excluded_is_not_empty():

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import date
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from garant.client.status.account_month import (
     AccountMonth,
     CorrectedTime,
+    ExcludedTime,
     FirstResponse,
     Outage,
     Quota,
@@ -22,7 +23,7 @@ from garant.errors import NotFound
 from garant.events import QuarterFigures, State
 from garant.terms import UptimeTerms
 from services.sla.figures.consequences import termination_right, zero_credits
-from services.sla.figures.excluded_downtime import compute_cost, find_measured_outages, list_exclusions
+from services.sla.figures.excluded_downtime import compute_cost, find_excluded, find_measured_outages
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
@@ -166,7 +167,12 @@ def subscription_month(
     bounds = period_bounds(view, month)
     touching = [span for each, _ in measured if clip(each.down_spans, *bounds) for span in each.down_spans]
     first, *_, last = sorted(at for span in (bounds, *touching) for at in span)
-    exclusions = [*list_exclusions(view, first, min(max([end, *(each.ends_at for each in listed)]), now))]
+    until = min(max([end, *(each.ends_at for each in listed)]), now)
+    exclusions = [
+        ExcludedTime.model_validate(asdict(each) | {"down_ms": each.excluded_ms})
+        for each in find_excluded(view, first, until, cut=True)
+    ]
+    has_cost = exclusions and (version.terms.uptime or version.terms.outage)
     corrections = _corrections(view, start, min(end, now))
     return SubscriptionMonth(
         subscription=subscription.subscription,
@@ -192,7 +198,7 @@ def subscription_month(
         termination=termination_right(view, month),
         zero_credits=zero_credits(SubscriptionView(subscription, history.targets, history.terms), month),
         exclusions=sorted(exclusions, key=lambda each: each.starts_at),
-        exclusion_cost=compute_cost(view, month, first, last, now) if exclusions else None,
+        exclusion_cost=compute_cost(view, month, first, last, now) if has_cost else None,
     )
 
 

@@ -5,23 +5,46 @@ from __future__ import annotations
 from collections.abc import Iterator
 from copy import deepcopy
 from datetime import date
+from itertools import groupby
 
+from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.status.account_month import ExcludedTime, ExclusionCost
+from garant.client.status.account_month import ExclusionCost
+from garant.time import Instant
 from services.sla.figures.consequences import period_key, recent_months
 from services.sla.figures.present_timelines import forecast_timeline
 from services.sla.late_facts.outcomes import NO_FIGURES
 from services.sla.projections.engine.credits import update_credits
 from services.sla.projections.measures import availability
 from services.sla.projections.measures.availability import Availability, Span, SubscriptionView
-from services.sla.projections.measures.credit_amounts import total_ms
+from services.sla.projections.measures.credit_amounts import clip, total_ms
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.periods import has_window
 from services.sla.projections.measures.sorted_dict import set_by_key
 from services.sla.projections.measures.subscriptions import ClosedMonth, all_targets
+from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.outages import Outage, find_outages
 from shared.terms.plans import ByDate
+
+_MEASURED_DOWN = (*availability.DOWN_STATES, *availability.EXCUSED_STATES, Availability.EXCLUDED_DOWN)
+
+
+class ExcludedDowntime(Struct, frozen=True):
+    """The whole outages of a target that one exclusion touches, and the part of them that it excludes."""
+
+    subscription: str
+    target: str
+    down_from: Instant
+    down_until: Instant
+    down_ms: int
+    starts_at: Instant
+    ends_at: Instant
+    excluded_ms: int
+    exclusion: str
+    cause: str
+    author: str
+    at: Instant
 
 
 def find_measured_outages(spans: list[Span], window_is_over: bool) -> list[tuple[Outage, int]]:
@@ -31,20 +54,33 @@ def find_measured_outages(spans: list[Span], window_is_over: bool) -> list[tuple
     return [(one, total_ms(excused & {*one.down_spans})) for one in find_outages(measured, window_is_over)]
 
 
-def list_exclusions(view: SubscriptionView, start: int, end: int) -> Iterator[ExcludedTime]:
-    """The subscription's exclusions that cover any downtime of their own target in [start, end) (ms)."""
-    subscription = view.subscription
-    for target in sorted(all_targets(subscription)):
-        for one in view.timeline(target).exclusions.values():
-            since, until = max(one.starts_at, start), min(one.ends_at, end)
-            if since >= until or not one.applies_to(subscription.subscription):
-                continue
-            only = [(target,) if target in names else () for names in subscription.targets.values]
-            alone = replace(subscription, targets=ByDate(subscription.targets.days, only))
-            spans = availability.availability_without_limit(replace(view, subscription=alone), since, until)
-            if ms := total_ms(span[:2] for span in spans if span[2] in availability.EXCUSED_STATES):
-                since, until = spans[0][0], spans[-1][1]
-                yield ExcludedTime(target=target, starts_at=since, ends_at=until, down_ms=ms, cause=one.cause)
+def find_excluded(
+    view: SubscriptionView, start: int = 0, end: int = NEVER, *, cut: bool = False
+) -> Iterator[ExcludedDowntime]:
+    """Yields each exclusion in force that touches an outage which reaches into [start, end) (ms). With `cut`,
+    downtime outside that interval is ignored."""
+    name, targets = view.subscription.subscription, view.subscription.targets
+    for target in sorted(one for one in all_targets(view.subscription) if view.timeline(one).exclusions):
+        only = [(target,) if target in names else () for names in targets.values]
+        alone = replace(view, subscription=replace(view.subscription, targets=ByDate(targets.days, only)))
+        since, until = (start, end) if cut else (0, availability.known_until(alone))
+        spans = availability.availability_without_limit(alone, since, until)
+        runs = ([*run] for is_down, run in groupby(spans, lambda span: span[2] in _MEASURED_DOWN) if is_down)
+        outages = [whole for run in runs if clip([whole := (run[0][0], run[-1][1])], start, end)]
+        failing = [span[:2] for span in spans if span[2] is Availability.EXCUSED_FAILING]
+        for id, one in view.timeline(target).exclusions.items():
+            if one.applies_to(name) and (part := clip(outages, *(stated := (one.starts_at, one.ends_at)))):
+                down = [outage for outage in outages if clip([outage], *stated)]
+                # Failed requests have a length but no time of their own, so the exclusion dates them.
+                known = max(start, spans[0][0]), min(end, spans[-1][1])
+                around = clip(failing, *stated) and clip([stated], *known)
+                times = *_extent(down, around), *_extent(part, around)
+                yield ExcludedDowntime(name, target, *times, id, one.cause, one.author, Instant(one.at))
+
+
+def _extent(spans: list[tuple[int, int]], around: list[tuple[int, int]]) -> tuple[Instant, Instant, int]:
+    edges = [Instant(at) for span in spans + around for at in span]
+    return min(edges), max(edges), total_ms(spans)
 
 
 def compute_cost(view: SubscriptionView, month: date, start: int, end: int, now: int) -> ExclusionCost:

@@ -19,7 +19,6 @@ from garant.events import Credit
 from garant.events.codec import encode
 from garant.terms import Terms
 from garant.time import HOUR, Instant, parse_instant
-from services.sla.audit.excluded_downtime import ExcludedDowntime, find_excluded
 from services.sla.audit.explain.calculation import CalculationStep, calculation_steps
 from services.sla.audit.explain.fee_and_cap import CapDetails, FeeLine, derive_cap, derive_fee
 from services.sla.audit.explain.late_ticket import TicketLateness, find_lateness
@@ -28,6 +27,7 @@ from services.sla.audit.explain.request_sums import RequestSum, sum_requests
 from services.sla.audit.explain.revision_causes import RevisionLine, list_revisions
 from services.sla.audit.recalculation import recalculate
 from services.sla.checkpoints.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
+from services.sla.figures.excluded_downtime import ExcludedDowntime, find_excluded
 from services.sla.figures.period_figures import period_figures
 from services.sla.late_facts.finder import find_late_facts
 from services.sla.projections.measures.availability import (

@@ -10,11 +10,12 @@ from msgspec.structs import replace
 from garant.errors import OperatorError
 from garant.money import format_amount
 from garant.time import parse_instant
-from services.sla.audit.excluded_downtime import describe_excluded, find_excluded
 from services.sla.audit.explain.calculation import describe_limit
 from services.sla.audit.explain.fee_and_cap import derive_cap
+from services.sla.audit.format_values import describe_excluded
 from services.sla.audit.present_history import open_histories
 from services.sla.audit.recalculation import recalculate
+from services.sla.figures.excluded_downtime import find_excluded
 from services.sla.projections.measures.availability import SubscriptionView
 from shared.calendar import day_start
 from shared.settings import KafkaSettings
