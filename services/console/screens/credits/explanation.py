@@ -237,7 +237,7 @@ def add_explanation(
     if record.cause == "goodwill":  # it has a reason, and nothing to replay
         texts = read_translations("services.console", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
-        return {"record": record, "event": read_last_revision(record), "is_goodwill": True}
+        return {"record": record, "event": read_last_revision(record), **record.event["calculation"]}
     explanations: CreditExplanations = request.request.app.state.explanations
     event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
@@ -249,7 +249,7 @@ def add_explanation(
     return {
         "record": record,
         "event": event,
-        "is_goodwill": False,
+        "reason": None,
         "sum": _read_sum(request, found.credit if found else event, found),
         "fee": _read_fee(request, found.fee if found else (), event.currency, months),
         "cap_fee": _read_fee(request, found.cap.fee if found and found.cap else (), event.currency),
