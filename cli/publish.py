@@ -97,8 +97,14 @@ def publish_lines(lines: Iterable[bytes]) -> None:
         click.echo(f"warning: {COUNTS_WARNING}.", err=True)
     settings = connect_kafka()
     if any(isinstance(one, ExclusionEvent) for one in events):
-        if not accepts_exclusions(KafkaJournal(settings)):
-            raise Unpublishable(f"{OLD_RULES_REFUSAL} Nothing was published.")
+        try:
+            if not accepts_exclusions(KafkaJournal(settings)):
+                raise Unpublishable(f"{OLD_RULES_REFUSAL} Nothing was published.")
+        except PermissionMissing:
+            raise Unpublishable(
+                "This login may not read sla.journal, which tells whether the SLA service knows exclusions. "
+                "Use `garant target exclude` or `garant target withdraw-exclusion`. Nothing was published."
+            ) from None
         click.echo(f"warning: {EXCLUSIONS_WARNING}.", err=True)
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)

@@ -7,6 +7,7 @@ import json
 import socket
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -381,10 +382,10 @@ def exclude_downtime(target: str, author: str, dry_run: bool, yes: bool, **body:
 
     The outage stays on record, but earns no credit. The credits that change are shown first.
     """
-    staff, body["subscriptions"] = STATUS._replace(author=author), body.pop("only") or None
-    planned = staff.call(EXCLUDE_DOWNTIME, target, body=body | {"dry_run": True})
-    if _review_exclusion(STATUS.call(GET_TARGET, target), planned, dry_run, yes):
-        print_fields(dict(staff.call(EXCLUDE_DOWNTIME, target, body=body)) | {"warnings": None})
+    body["subscriptions"] = body.pop("only") or None
+    send = partial(STATUS._replace(author=author).call, EXCLUDE_DOWNTIME, target)
+    if _review_exclusion(target, send, body, dry_run, yes):
+        print_fields(dict(send(body=body)) | {"warnings": None})
 
 
 @app.command("exclusions")
@@ -405,28 +406,29 @@ def list_exclusions(target: str, as_json: bool) -> None:
 @yes_option
 def withdraw_exclusion(target: str, exclusion: str, author: str, dry_run: bool, yes: bool) -> None:
     """Make excluded downtime count again."""
-    details = STATUS.call(GET_TARGET, target)
-    if not (stated := next((one for one in details.exclusions if one.exclusion == exclusion), None)):
-        raise OperatorError(f"{target} has no exclusion {exclusion}; `garant target exclusions` lists them")
-    if _review_exclusion(details, stated, dry_run, yes, withdraws=True):
-        STATUS._replace(author=author).call(WITHDRAW_EXCLUSION, target, exclusion)
+    send = partial(STATUS._replace(author=author).call, WITHDRAW_EXCLUSION, target, exclusion)
+    if _review_exclusion(target, send, {}, dry_run, yes):
+        send()
         click.echo(f"withdrawn: {exclusion}")
 
 
 def _review_exclusion(
-    target: TargetResponse, one: ExclusionResponse, dry_run: bool, yes: bool, withdraws: bool = False
+    name: str, send: Callable[..., ExclusionResponse], body: dict[str, Any], dry_run: bool, yes: bool
 ) -> bool:
-    """Prints the warnings, the readers of the cause and the credits. Returns whether to go on."""
+    """Prints the warnings, the readers of the cause and the credits. Returns whether to go on.
+    A withdrawal has an empty `body`."""
     from cli.outages.review import review_correction
     from services.sla.audit.outage_import.run import exclusion_event
 
+    asked = body | {"dry_run": True}
+    one, target = send(body=asked | {"with_credits": False}), STATUS.call(GET_TARGET, name)
     for code in one.warnings:
         click.echo(f"warning: {_EXCLUSION_WARNINGS.get(code, code)}.", err=True)
     everybody = "all customers of the target" + (", and on the status page" if target.components else "")
     readers = f"the customers of {one_line(one.subscriptions)} only" if one.subscriptions else everybody
     click.echo(f'The cause "{one_line(one.cause)}" is shown to {readers}.', err=not dry_run)
-    event = exclusion_event(target.target, one, wall_clock(), withdraws=withdraws)
-    review_correction(event, dry_run=dry_run, yes=yes)
+    event = exclusion_event(name, one, wall_clock(), withdraws=not body)
+    review_correction(event, dry_run=dry_run, yes=yes, ask_status=lambda: send(body=asked))
     if dry_run:
         click.echo("Nothing was changed: this is a dry run.")
     return not dry_run

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import click
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
 from cli.terminal.output import is_interactive, one_line, print_json, print_rows
 from garant.client import BILLING, STATUS, RequestRefused
+from garant.client.status.targets import ExclusionResponse
 from garant.errors import OperatorError
 from garant.events import Event
 from garant.time import DAY, format_instant
@@ -73,14 +74,29 @@ def review_and_import(
         click.echo("Imported." if is_published else "Nothing was imported: this is a dry run.")
 
 
-def review_correction(span: ObservedSpan | Event, *, dry_run: bool, yes: bool) -> None:
+def review_correction(
+    span: ObservedSpan | Event,
+    *,
+    dry_run: bool,
+    yes: bool,
+    ask_status: Callable[[], ExclusionResponse] | None = None,
+) -> None:
     """Prints the credits that would follow from a correction or an event, and asks at a terminal. Where they
     cannot be computed a dry run fails, and anything else goes on: the status service alone can correct."""
     logs.configure()
     try:
         billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
-        preview = preview_correction(reach_kafka(), billing, span, wall_clock())
-        print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
+        try:
+            preview = preview_correction(reach_kafka(), billing, span, wall_clock())
+            print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
+        except OperatorError:
+            if ask_status is None:
+                raise
+            changes = ask_status().credits or ()  # these need no access to the journal, but tell of no holds
+            lines = (
+                f"{one.credit}: {one.currency} {one.before} -> {one.after} ({one.kind})" for one in changes
+            )
+            click.echo("\n".join(map(one_line, lines)) or "No credit changes.", err=not dry_run)
     except OperatorError as error:
         if dry_run:
             raise

@@ -40,6 +40,7 @@ def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(ol
     expect(olga.get_by_text("Downtime reported by Uptime Kuma (location kuma).")).to_be_visible()
     olga.get_by_role("link", name="Confirm or correct them").click()
     expect(olga.get_by_text("Reported only by kuma")).to_have_count(1)
+    assert "/decide?start=" in olga.get_by_role("link", name="Correct it instead").get_attribute("href")
     assert find_accessibility_problems(olga) == []
     olga.get_by_role("button", name="Confirm the selected outages").click()
     expect(olga.get_by_text("No unconfirmed outages in this period")).to_be_visible()

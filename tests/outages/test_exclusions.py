@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from garant.terms import Clause, Texts
 from garant.time import DAY, HOUR, Instant, format_instant
 from services.sla.runtime.journal_entries import RULES
 from shared.clock import wall_clock
+from shared.kafka.permissions import PermissionMissing
 from shared.topics import JOURNAL
 from tests.commands.helper import garant, garant_json, refusal, run
 from tests.librdkafka import Raw, produce
@@ -54,6 +56,9 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
         assert "to the customers of S-1 only" in shown
         assert "Total: CHF -6.5" in shown
         assert not any(text in shown for text in ("S-2", "no downtime", "neither clauses"))
+        dry = BODY | {"subscriptions": ["S-1"], "dry_run": True}
+        [lost] = eventually(lambda: STATUS.post(ROUTE, dry)["credits"])
+        assert (lost["after"], f"Total: CHF -{lost['before']}" in shown) == ("0.00", True)
         for wrong, why in [
             ({"subscriptions": []}, "at least 1"),
             ({"subscriptions": ["S-3"]}, "never used shop"),
@@ -71,6 +76,11 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
         [made] = garant_json("target exclusions shop")
         assert (made["cause"], made["author"]) == ("Force majeure: Flood", "olga")
         assert "Total: CHF +6.5" in garant("target withdraw-exclusion shop", made["exclusion"], "--dry-run")
+        with patch("cli.outages.review.preview_correction", side_effect=PermissionMissing("an operator")):
+            back = f"{lost['credit']}: CHF 0.00 -> {lost['before']}"
+            eventually(
+                lambda: back in garant("target withdraw-exclusion shop", made["exclusion"], "--dry-run")
+            )
         for _ in range(2):
             garant("target withdraw-exclusion shop", made["exclusion"], "--by", "otto")
         assert count_records(topics) == before + 2
@@ -109,3 +119,9 @@ def test_exclusions_are_refused_until_the_sla_service_is_upgraded(billing, topic
         assert "your own consumers" in run("publish", str(file)).stderr
     finally:
         sla.kill()
+
+
+def test_an_exclusion_is_published_before_there_is_a_journal(kafka_settings, tmp_path):
+    file = tmp_path / "events.jsonl"
+    file.write_bytes(encode(DowntimeExcluded("x", "shop", START, END, "Fire", "olga", END)))
+    assert "1 events published" in garant("publish", str(file))

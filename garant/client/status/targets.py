@@ -10,7 +10,7 @@ from typing import Literal
 from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
-from garant.client.fields import TimeText
+from garant.client.fields import MoneyText, TimeText
 from garant.client.status.checks import CheckResponse
 
 Measuring = Literal["measured", "silent", "removed"]
@@ -104,6 +104,14 @@ class CorrectionResponse(Answer):
     at: TimeText
 
 
+class PreviewedCredit(Answer):
+    credit: str
+    currency: str
+    before: MoneyText
+    after: MoneyText
+    kind: str = Field(description="An open list: new, changed, withdrawn, or expected of an open period")
+
+
 class ExclusionResponse(Answer):
     exclusion: str
     starts_at: TimeText
@@ -115,6 +123,7 @@ class ExclusionResponse(Answer):
     withdrawn_at: TimeText | None
     withdrawn_by: str | None
     warnings: list[str] = Field(description="An open list: no_downtime, no_clauses, first, exists")
+    credits: list[PreviewedCredit] | None = Field(default=None, description="What a dry run would change")
 
 
 class ImportedHistoryResponse(Answer):

@@ -9,13 +9,19 @@ from collections.abc import Iterable, Iterator
 from fastapi import APIRouter, Response
 from msgspec.structs import astuple
 
-from garant.client.status.targets import ExclusionResponse
+from garant.client.status.targets import ExclusionResponse, PreviewedCredit
 from garant.errors import Conflict, InvalidRequest, NotFound, OperatorError, Unavailable
-from garant.events import DowntimeExcluded, ExclusionWithdrawn, TargetsObserved
+from garant.events import ClockAdvanced, DowntimeExcluded, ExclusionWithdrawn, TargetsObserved
+from garant.events.codec import encode_state, state_decoder
 from garant.terms import Terms
 from garant.time import DAY, HOUR, MINUTE, Instant
+from services.sla.audit.credit_preview import preview_partition
+from services.sla.audit.present_history import apply_event
 from services.sla.figures.present_timelines import lasting_until
 from services.sla.figures.replica import JournalReplica
+from services.sla.projections.engine.history import History
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.exclusions import ExclusionEvent
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Exclusion, Timeline, TimelineState, spans_between
 from services.sla.runtime.journal import OLD_RULES_REFUSAL, Journal, accepts_exclusions
@@ -26,7 +32,7 @@ from services.status.targets.routes import describe_exclusion, request_author
 from services.status.targets.target_view import TargetViews
 from shared.calendar import local_date
 from shared.clock import Clock
-from shared.requests.status.targets import NewExclusion
+from shared.requests.status.targets import DryRun, NewExclusion
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
@@ -59,6 +65,11 @@ def exclusion_routes(
             await asyncio.sleep(0.5)
         raise Conflict(OLD_RULES_REFUSAL)
 
+    async def preview(answer: ExclusionResponse, event: ExclusionEvent, asked: DryRun) -> ExclusionResponse:
+        if asked.dry_run and asked.with_credits:
+            answer.credits = await asyncio.to_thread(lambda: [*_preview_credits(replica, event)])
+        return answer
+
     @routes.post("/targets/{target}/exclusions", status_code=201, dependencies=in_turn)
     async def exclude(
         target: AnyId, new: NewExclusion, response: Response, key: IdempotencyKey = None
@@ -84,24 +95,41 @@ def exclusion_routes(
         await check_rules()
         fields = *stated, request_author(), Instant(now), only
         answer = describe_exclusion(id, Exclusion(*fields), _find_warnings(state, line, terms, new, now))
+        event, response.status_code = DowntimeExcluded(id, target, *fields), 200 if new.dry_run else 201
         if not new.dry_run:
-            await events.publish(DowntimeExcluded(id, target, *fields))
+            await events.publish(event)
             await confirm_applied(lambda: id in timeline(target).exclusions)
-        return answer
+        return await preview(answer, event, new)
 
     @routes.post("/targets/{target}/exclusions/{exclusion}/withdrawal", status_code=201, dependencies=in_turn)
-    async def withdraw(target: AnyId, exclusion: AnyId, response: Response) -> ExclusionResponse:
+    async def withdraw(
+        target: AnyId, exclusion: AnyId, response: Response, asked: DryRun | None = None
+    ) -> ExclusionResponse:
         """Withdraws an exclusion, so that its downtime counts again. A repeated request has status 200."""
         if (old := timeline(target).exclusions.get(exclusion)) is None:
             raise NotFound(f"{target} has no exclusion {exclusion}; `garant target exclusions` lists them")
-        response.status_code = 201 if old.withdrawn_at is None else 200
-        if old.withdrawn_at is None:
-            await check_rules()
-            await events.publish(ExclusionWithdrawn(exclusion, target, request_author(), Instant(clock())))
-            await confirm_applied(lambda: timeline(target).exclusions[exclusion] != old)
+        event = ExclusionWithdrawn(exclusion, target, request_author(), Instant(clock()))
+        if old.withdrawn_at is not None or (asked and asked.dry_run):
+            response.status_code = 200
+            return await preview(describe_exclusion(exclusion, old), event, asked or DryRun())
+        await check_rules()
+        await events.publish(event)
+        await confirm_applied(lambda: timeline(target).exclusions[exclusion] != old)
         return describe_exclusion(exclusion, timeline(target).exclusions[exclusion])
 
     return routes
+
+
+def _preview_credits(replica: JournalReplica, event: ExclusionEvent) -> Iterator[PreviewedCredit]:
+    with replica.reading(patience_s=5) as histories:
+        copies = [
+            encode_state(history)
+            for history in histories.values()
+            if any(event.target in all_targets(one) for one in history.subscriptions.values())
+        ]
+    for copy in map(SlaProjection, map(state_decoder(History).decode, copies)):
+        apply_event(copy, ClockAdvanced(), event.at)  # what falls due anyway is not this event's doing
+        yield from map(PreviewedCredit.model_validate, preview_partition(copy, [event], event.at).changes)
 
 
 def _word_cause(new: NewExclusion, terms: Terms) -> str:

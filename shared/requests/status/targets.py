@@ -72,17 +72,21 @@ class NewCorrection(BaseModel):
     )
 
 
-class NewExclusion(BaseModel):
+class DryRun(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    dry_run: bool = Field(default=False, description="Change nothing, but return `warnings` and `credits`")
+    with_credits: bool = Field(default=True, description="If false, a dry run skips `credits` and is quicker")
+
+
+class NewExclusion(DryRun):
     """Downtime that does not count for the `subscriptions`, or for all if that field is missing. Customers
     read `clause`, which is the title of a clause of the terms, followed by `cause`. One of them is enough."""
 
-    model_config = ConfigDict(extra="forbid")
     starts_at: InstantText
     ends_at: InstantText
     clause: str | None = None
     cause: Annotated[str, AfterValidator(_one_line)] | None = None
     subscriptions: tuple[str, ...] | None = Field(default=None, min_length=1, max_length=10_000)
-    dry_run: bool = Field(default=False, description="Only check the request, and return its warnings")
 
 
 class CorrectionBatch(BaseModel):

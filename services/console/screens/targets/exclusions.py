@@ -47,7 +47,7 @@ def exclude(request: StaffRequest, target: str) -> Response:
         body = {**times, "clause": clause, "cause": cause or None, "subscriptions": only}
         with form.sending():
             planned = request.status.call(
-                EXCLUDE_DOWNTIME, target, body=body | {"dry_run": True}, key=form.key
+                EXCLUDE_DOWNTIME, target, body=body | {"dry_run": True, "with_credits": False}, key=form.key
             )
             if "exists" in planned.warnings:
                 done = request.locale.text("done_already", **request.who_and_when(planned.author, planned.at))
