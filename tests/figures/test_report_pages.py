@@ -15,6 +15,7 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.commands.report import report as command
+from cli.local.ports import HOST, free_port
 from garant.client import BILLING
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.customers.api import customer_routes
@@ -212,3 +213,8 @@ def test_goodwill_stands_apart_from_earned_credits_also_for_a_former_customer(re
             assert "not among these credits: CHF 40.00" in run().stdout
             assert json.loads(run("--json").stdout)["goodwill"]["total"] == {"CHF": "40.00"}
             assert "goodwill" not in run("--csv", "--to", "2026-10").stdout
+
+
+def test_the_name_of_a_download_says_if_billing_was_away(services, console):
+    os.environ["GARANT_BILLING_URL"] = f"http://{HOST}:{free_port()}"
+    assert "-without-goodwill.csv" in console.get("/reports/csv").headers["content-disposition"]

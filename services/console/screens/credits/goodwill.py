@@ -14,6 +14,7 @@ from services.console.pages.forms import local_moment
 from services.console.pages.renderer import read_locale
 from services.console.people import Role
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
+from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 
 
@@ -66,4 +67,4 @@ def _read_gift(request: RequestContext) -> dict[str, Any]:
 
 def _render(request: RequestContext, **values: Any) -> Response:
     request.locale = read_locale(request.locale.language, "credits", "goodwill")
-    return request.render("goodwill/form.html", **values)
+    return request.render("goodwill/form.html", target_names=TargetPicker(request).probed, **values)

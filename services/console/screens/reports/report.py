@@ -117,9 +117,10 @@ def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format:
     names = _read_names(request, scope.get("account")) if by == "customer" else {}
     chosen = csv_format if csv_format in CSV_FORMATS else _guess_csv_format(request)
     whose = re.sub(r"[^A-Za-z0-9._-]", "_", scope.get("account", f"by-{by}"))
-    name = f"report-{whose}-{report.first_month}-to-{report.last_month}.csv"
-    headers = {"Content-Disposition": f'attachment; filename="{name}"'}
     goodwill = request.unless_away(lambda: _read_goodwill(request, report))
+    lack = "-without-goodwill" if goodwill is None and request.away else ""
+    name = f"report-{whose}-{report.first_month}-to-{report.last_month}{lack}.csv"
+    headers = {"Content-Disposition": f'attachment; filename="{name}"'}
     content = write_report_csv(report, by, names, chosen, goodwill)
     return Response(content, media_type="text/csv", headers=headers)
 
