@@ -45,6 +45,8 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
         for one in (entry for entry in record.entries if entry.revision):
             done = "given" if one.revision == 1 else "taken back"
             lines.append(f"{one.booked_at}: {one.currency} {one.amount.lstrip('-')} {done}: {one.note}")
+        if record.declined != "0.00":
+            lines.append(f"{record.currency} {record.declined} is declined: {record.decline_reason}")
         click.echo(encode({"credit": record.event}) if as_json else "\n".join(lines))
         return
     settings = connect_kafka()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 
 import click
@@ -46,8 +45,8 @@ _REVIEWS = {
     "Confirm them on the credit's page in the console, or with `garant target correct TARGET down`.",
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
-    "declined": "the credit has risen since it was declined. A release pays only the increase; "
-    "`garant credit decline --undo` pays all of it.",
+    "declined": "the credit has risen since it was declined, or is for the same time or tickets as a "
+    "declined credit. A release pays only the held amount; what was declined stays declined.",
     "restated": "new rules lead to other revisions. `garant credit quarantine` shows the new total.",
 }
 
@@ -294,9 +293,9 @@ def decline_credits(
     chosen, declined = credits or unpromised, 0
     amounts = {one: _preview_decline(one, undo) for one in chosen if is_decision or dry_run}
     if reason:
-        click.echo(
-            "Customers read the reason in portal, explanation, statement and emails, without your name."
-        )
+        click.echo("Customers read the reason in portal, explanation and statement, without your name.")
+        emailed = "A customer who claimed the credit or was told of it gets an email."
+        click.echo(emailed if BILLING.call(GET_CREDIT, chosen[0]).emails_on else "No email is sent.")
     if dry_run:
         return
     if is_decision and not yes and is_interactive():
@@ -351,7 +350,7 @@ def undo_settlement(yes: bool, **body: str | int) -> None:
     for one in (one for one in record.undoable if one.sequence == body["entry"]):
         debtor, amount = "You owe" if one.amount[0] == "-" else "The customer owes", one.amount.lstrip("-")
         click.echo(f"{debtor} {one.currency} {amount} again. The customer reads the reason in the portal.")
-        if sys.stdin.isatty() and not yes:
+        if is_interactive() and not yes:
             click.confirm("Undo the settlement?", abort=True)
     BILLING.call(UNDO_SETTLEMENT, body=body)
     click.echo(f"undone: entry {body['entry']} of {record.credit}")

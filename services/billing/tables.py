@@ -398,6 +398,7 @@ invoice_lines = Table(
     ),
 )
 
+IS_GOODWILL = "cause = 'goodwill'"
 ledger_entries = Table(
     "ledger_entries",
     metadata,
@@ -427,6 +428,7 @@ ledger_entries = Table(
     UniqueConstraint("journal_partition", "journal_offset", "journal_index", name="one_entry_per_record"),
     UniqueConstraint("credit", "revision", name="one_entry_per_revision"),
     UniqueConstraint("subscription", "settlement_key", name="one_settlement_per_key"),
+    _partial_index("only_goodwill", "credit", IS_GOODWILL),
     Index("one_deduction_per_line", "invoice", "invoice_line", "kind", unique=True),
     Index(  # with all that a balance needs, so that sums over the ledger read no records
         "entries_by_credit",

@@ -668,6 +668,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.billing.credits.claims.api": {"garant.client.billing.credits": "ClaimResponse"},
     "services.billing.credits.holds.api": {"garant.client.billing.credits": "DeclinedResponse"},
+    "services.billing.credits.holds.store": {"services.billing.credits.holds.decisions": "decline_credits"},
     "services.billing.customers": {
         "services.billing.deprecated": "find_accounts_with_address",
         "services.billing.customers.store": (

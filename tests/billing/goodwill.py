@@ -9,9 +9,9 @@ from services.billing.credits.api.goodwill import goodwill_routes
 from tests.billing.helper import Billing
 
 
-def give_goodwill(billing: Billing, reason: str = "Sorry") -> str:
-    """Gives 20.00 to S-1, and returns the credit's id."""
-    return _post(billing, "/goodwill", goodwill=reason, subscriptions=["S-1"], amount="20", reason=reason)
+def give_goodwill(billing: Billing, reason: str = "Sorry", to: str = "S-1") -> str:
+    """Gives 20.00 to a subscription, and returns the credit's id."""
+    return _post(billing, "/goodwill", goodwill=reason, subscriptions=[to], amount="20", reason=reason)
 
 
 def take_goodwill_back(billing: Billing, credit: str) -> None:

@@ -29,8 +29,8 @@ from garant.events.codec import encode
 from garant.money import format_amount, parse_amount
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.credits.holds.decisions import decide_declines
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
-from services.billing.credits.holds.store import decide_declines
 from services.billing.credits.ledger import book_credit, read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import InvoicingRules

@@ -27,6 +27,7 @@ from services.billing.transfers.store import count_problems, list_transfers
 from shared.database import write_transaction
 from shared.settings import SettingsInvalid
 from tests.billing.credits.test_late_and_capped_credits import TEXTS, by_amount, capped_terms, november
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.stripe_books import MONTH_S, Refusal
@@ -702,3 +703,21 @@ def test_a_credit_that_no_account_has_is_to_be_paid_out_after_a_move(vendor, acc
     assert "No such subscription" in vendor.run()
     vendor.leave()
     assert "pay the credit out" in vendor.retry()
+
+
+def test_the_items_follow_declines_and_goodwill(vendor, account, billing):
+    account.issue_invoice("R-1")
+    vendor.grant("10.00")
+    assert (vendor.run(), vendor.items()) == (None, [-10_00])
+    for decide, items in [(billing.decline, []), (billing.reinstate, [-10_00])] * 2:
+        decide(CREDIT)
+        assert (vendor.run(), vendor.items()) == (None, items)
+    kept, mistaken = (give_goodwill(billing, reason, "sub_1") for reason in ("Sorry", "Sorry again"))
+    assert (vendor.run(), vendor.items()) == (None, [-10_00, -20_00, -20_00])
+    take_goodwill_back(billing, mistaken)
+    assert (vendor.run(), vendor.items()) == (None, [-10_00, -20_00])
+    assert account.issue_invoice("R-2")["total"] == 70_00
+    billing.decline(CREDIT)  # too late, but billing has not seen the invoice yet
+    assert (vendor.run(35 * DAY), vendor.verify()) == (None, [])
+    assert billing.open_amounts("sub_1") == dict.fromkeys((CREDIT, kept, mistaken), "0.00")
+    assert "staff-7" not in str(account.stored)

@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+from garant.client import BILLING
+from garant.client.billing.customer_emails import SWITCH_CUSTOMER_EMAILS
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.portal_services import CLAIMABLE
 from tests.console.test_portal_pages import read, services, unexplained  # noqa: F401
@@ -22,6 +24,9 @@ def test_a_decline_is_previewed_explained_and_taken_back(services, read, tmp_pat
     assert [send(action).status_code for action in ("decline", "reinstate")] == [403, 403]
     sign_in(console, "bruno")
     assert "The customer will not get CHF" in console.get(PAGE).text
+    for is_on, words in ((False, "No email is sent"), (True, "gets an email")):
+        BILLING.call(SWITCH_CUSTOMER_EMAILS, body={"credits": is_on})
+        assert words in console.get(PAGE).text
     assert "This field is required." in send("decline").text
     assert "is unpaid now" in send("decline", decline_reason="Overdue", seen="0.01").text
     assert send("decline", decline_reason="Invoices <overdue>").status_code == 303

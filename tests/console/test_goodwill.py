@@ -78,5 +78,7 @@ def test_the_commands_give_explain_and_take_back(account: str) -> None:
     assert "given: 1" in garant(give)
     assert "nothing changed" in garant(give)
     (credit,) = (one["credit"] for one in BILLING.get("/credits", account=account))
+    garant(f"credit decline {credit} --reason Overdue")
+    assert "10.00 is declined: Overdue" in garant(f"explain {credit}")
     assert "taken back: 1" in garant(f"credit take-back {credit} --reason Mistake")
     assert "10.00 taken back: Mistake" in garant(f"explain {credit}")

@@ -187,6 +187,7 @@ class CreditRecordResponse(BookedCreditResponse):
     )
     entries: list[LedgerEntryResponse]
     undoable: list[LedgerEntryResponse] = Field(default=[], description="The settlements that can be undone")
+    emails_on: bool = Field(default=False, description="Whether customers get emails about credits")
     releases: list[ReleaseResponse]
     claims: list[ClaimResponse] = Field(default_factory=list)
     hold: HeldCreditResponse | None = Field(

@@ -35,7 +35,7 @@ ReviewReason = Literal["unmeasured", "unconfirmed", "unpromised", "restated", "c
 - unconfirmed: the credit would be smaller without the outages that only an external monitor has reported.
 - unpromised: the credit was granted under Garant's built-in terms, which the vendor never promised.
 - restated: the rules have changed and now give different revisions. The new total waits in quarantine.
-- declined: the credit has risen since staff declined it. A release pays only the increase.
+- declined: the credit has risen since staff declined it, or may replace a credit that they declined.
 - claim: the customer's claim awaits approval, and no other reason applies.
 """
 DECLINE = "decline"
@@ -90,6 +90,7 @@ class LedgerEntry(Struct, frozen=True):
     review: ReviewReason | None = None
     """Why this revision needs a person's review. None if it needs no review, or if staff have released it."""
     has_claim_hold: bool = False
+    """Whether a claim began to wait for approval at this revision, and staff have not released it."""
     settlement_key: str | None = None
     decline_reason: str | None = None
     """Set if this write-off changes how much is declined. It is empty if the decline is taken back."""
@@ -154,6 +155,7 @@ class CreditBalance(Struct, frozen=True):
     """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it. Only
     `read_with_owed` fills it in."""
     has_claim_hold: bool = False
+    """Whether staff have yet to approve the claim. Unlike `awaits_approval`, this outlasts a decline."""
     declined: Amount = Amount(0)
     """The amount that staff have declined. It is not part of `written_off`, which an invoice may deduct."""
     decline_reason: str | None = None

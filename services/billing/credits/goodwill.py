@@ -13,7 +13,7 @@ from hashlib import sha256
 from typing import Any
 
 from msgspec.structs import replace
-from sqlalchemy import Connection, Engine, Row, select
+from sqlalchemy import Connection, Engine, Row, select, text
 
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events import CreditApproved, CreditDecision
@@ -28,19 +28,19 @@ from services.billing.credits.restored_events import book_restored_events
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.subscriptions.target_dependents import list_targets
-from services.billing.tables import ledger_entries
+from services.billing.tables import IS_GOODWILL, ledger_entries
 from shared.calendar import local_date
 from shared.database import write_transaction
 from shared.requests.billing.credits import GiveGoodwill
 
 _entry = ledger_entries.c
-GIVEN = select(ledger_entries).filter_by(cause=GOODWILL, revision=1).order_by(_entry.credit)
+GIVEN = select(ledger_entries).where(text(IS_GOODWILL), _entry.revision == 1)
 """The query for the ledger entries that gave goodwill."""
 
 
 def read_given_together(connection: Connection, name: str) -> Sequence[Row[Any]]:
     """Returns the ledger entries of one request for goodwill. The ids of its credits all end in `name`."""
-    return connection.execute(GIVEN.where(_entry.credit.endswith(f"/{name}", autoescape=True))).all()
+    return sorted(connection.execute(GIVEN.where(_entry.credit.endswith(f"/{name}", autoescape=True))))
 
 
 def plan_goodwill(

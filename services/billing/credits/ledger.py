@@ -49,8 +49,8 @@ from services.billing.credits.quarantine import quarantine_credit, resolve_quara
 from services.billing.credits.restated import RESTATED, find_restated, hold_restated
 from services.billing.credits.restored_events import book_restored_events
 from services.billing.credits.write_offs.amounts import plan_reversals
-from services.billing.credits.write_offs.declines import IS_DECLINE, adjust_declines, lower_decline
-from services.billing.credits.write_offs.entries import book_write_offs, find_written_off
+from services.billing.credits.write_offs.declines import adjust_declines, find_replacements, lower_decline
+from services.billing.credits.write_offs.entries import IS_DECLINE, book_write_offs, find_written_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     MAX_IN_QUERY,
@@ -116,6 +116,7 @@ IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequenc
 NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
 """The SQL condition that a ledger entry still waits for a review. The query must join `credit_reviews`."""
 HAS_CLAIM_HOLD = and_(claim_holds.c.entry.is_not(None), ledger_entries.c.sequence > _released_through)
+"""The SQL condition that a claim still awaits approval. The query must join `claim_holds`."""
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
 IS_CLAIMED = (
@@ -246,12 +247,11 @@ def book_credits(
     results: list[BookingResult] = []
     with write_transaction(engine) as connection:
         lock_bookings(connection, [one.credit.subscription for one in received])
-        now = clock()
-        restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
-        singly = restored | {one.credit.credit for one in received if is_restatement(one.credit)}
+        now, ids = clock(), [one.credit.credit for one in received]
+        declined = select(ledger_entries.c.credit).where(ledger_entries.c.credit.in_(ids), IS_DECLINE)
+        singly = set(connection.scalars(_RESTORED.union(declined), {"credits": ids}))
+        singly |= {one.credit.credit for one in received if is_restatement(one.credit)}
         singly.update(find_restated(connection, [one.credit for one in received]))
-        in_batch = ledger_entries.c.credit.in_([one.credit.credit for one in received])
-        singly.update(connection.scalars(select(ledger_entries.c.credit).where(in_batch, IS_DECLINE)))
         for is_single, group in groupby(received, lambda one: one.credit.credit in singly):
             if is_single:
                 results += [
@@ -314,7 +314,6 @@ def book_decided(connection: Connection, revisions: Sequence[ReceivedCredit], li
             _, balances = _book(connection, list(group), decision.at, limits)
             balances = [lower_decline(connection, one, -one.open, decision.at) for one in balances]
             publish_all_approved(connection, balances, partial(Instant, decision.at), decision)
-            book_write_offs(connection, plan_reversals(balances), decision.at)
 
 
 def book_restored(
@@ -342,6 +341,7 @@ def _book(
     credits, day = [one.credit for one in received], local_date(now, limits.zone)
     records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
     to_accounts, to_all = _read_granted(connection, credits, day)
+    replacements = find_replacements(connection, credits, now)
     results: list[BookingResult] = []
     balances: list[CreditBalance] = []
     new: list[_Checked] = []
@@ -365,9 +365,10 @@ def _book(
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
             values = _entry_values(credit, now) | read_conditions(credit)
-            for before in compute_balances(of_credit) if review != "unpromised" else ():
-                if before.decline_reason and (credit.amount > 0 or before.review == "declined"):
-                    review = "declined"
+            before = next(iter(compute_balances(of_credit)), None)
+            was_declined = credit.credit in replacements or (before and before.decline_reason)
+            if (was_declined and credit.amount > 0) or (before and before.review == "declined"):
+                review = review if review == "unpromised" else "declined"
             of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
             new.append((one, check, review))

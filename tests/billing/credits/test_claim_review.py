@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from cli.audit.checks.billing_credits import compare_billing_credits
 from garant.time import DAY
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
+from services.billing.credits.holds.decisions import decide_declines
 from services.billing.credits.holds.release import release_credits
-from services.billing.credits.holds.store import decide_declines, update_reviews
+from services.billing.credits.holds.store import update_reviews
 from services.billing.credits.search import read_credit
 from services.billing.tables import claim_holds, unconfirmed_credits
 from shared.database import write_transaction

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 from msgspec.structs import replace
+from sqlalchemy import event
 
 from cli.audit.checks.billing_credits import _compare_ledger, _Stored
 from cli.audit.checks.verification import _read_ledger
@@ -19,7 +20,9 @@ from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.gauges import read_ledger_figures
 from services.billing.invoices.credit_notes import issue_credit_notes
+from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.database import book_lost_credits
+from tests.billing.credits.test_write_offs import LOST
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit, lines
 from tests.billing.restore.test_restore import end_in_june
 from tests.billing.restores import Restorable
@@ -220,3 +223,34 @@ def test_declined_goodwill_is_not_reported_and_leaves_no_debt(it: Restorable, ht
         step()
         assert http.get("/goodwill").json()["total"] == {"CHF": "0.00"}
         assert (it.open_amounts(), it.published()[-1].event.total, verify(it)) == ({id: "0.00"}, 0, set())
+
+
+def test_a_forfeited_credit_covers_goodwill_that_is_taken_back(it: Restorable, http: TestClient) -> None:
+    it.start("S-2", term="month", price="20.00", starts_on="2025-12-01")
+    it.cancel("2026-01-01", "S-2")
+    it.clock.now -= 45 * DAY
+    it.issue("2025-12-01")
+    it.clock.now += 45 * DAY
+    it.book(credit("50.00", period="2025-12", subscription="S-2", **LOST))
+    write_off_credits(it.engine, ["S-2"], RULES, it.clock)
+    it.settle(id := give_one(http, subscriptions=["S-2"]), "20.00")
+    assert set(it.open_amounts("S-2").values()) == {"0.00"}
+    take_back(http, id)
+    assert it.open_amounts("S-2") == {"S-2/uptime/2025-12": "20.00", id: "-20.00"}
+
+
+def test_neither_goodwill_nor_a_booking_reads_the_whole_ledger(it: Restorable, http: TestClient) -> None:
+    steps = set()
+
+    @event.listens_for(it.engine, "before_cursor_execute")
+    def explain(_connection, cursor, statement, parameters, *_):
+        if statement.startswith("SELECT"):
+            steps.update(row[3] for row in cursor.execute(f"EXPLAIN QUERY PLAN {statement}", parameters))
+
+    take_back(http, give_one(http))
+    http.get("/goodwill").raise_for_status()
+    it.book(credit("5.00"))
+    it.decline()
+    it.book(credit("5.00", period="2025-12"))
+    scans = {step for step in steps if step.startswith(("SCAN ledger_entries", "SCAN write_offs"))}
+    assert scans == {"SCAN ledger_entries USING INDEX only_goodwill"}

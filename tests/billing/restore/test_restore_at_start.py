@@ -186,6 +186,9 @@ async def test_no_money_moves_before_kafka_has_answered_once(
     async with run_service(away, str(it.engine.url), tmp_path) as service:
         with pytest.raises(AssertionError, match="try again once Kafka answers"):
             await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
+        for path in ("/declines", "/declines/withdrawals", "/goodwill", "/settlements/undo", "/releases"):
+            with pytest.raises(AssertionError, match="try again once Kafka answers"):
+                await service.request("POST", path, {})
         assert await service.granted() == {"2025-11": "20.00"}
     assert it.open_amounts() == {CREDIT: "20.00"}
 

@@ -46,7 +46,9 @@ async def test_a_decline_by_command_is_previewed_and_corrects_a_sent_statement(d
         assert "--reason" in refusal(decline)
         assert "CHF 10.00 of 10.00 will not be paid" in garant(decline, "--dry-run", "--reason", REASON)
         assert await desk.outdated() == {}
+        assert "No email is sent" in garant(decline, "--dry-run", "--reason", REASON)
         desk.switch(credits=True)
+        assert "gets an email" in garant(decline, "--dry-run", "--reason", REASON)
         assert [garant(decline, "--reason", REASON)[-2] for _ in range(2)] == ["1", "0"]
         assert "Status: Declined" in await desk.text()
         assert await desk.outdated() == {"2026-11": {"uptime-credit": ("10.00", "0.00")}}
@@ -57,3 +59,12 @@ async def test_a_decline_by_command_is_previewed_and_corrects_a_sent_statement(d
         assert "taken back: 1" in garant(decline, "--undo")
     logged = [one["action"] for one in desk.http.get("/activity").json() if one["author"] == "carla"]
     assert sorted(logged) == ["credit.declined", "credit.reinstated"]
+
+
+async def test_a_customer_who_has_received_a_part_is_told_that_the_rest_is_declined(post, billing):  # noqa: F811
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    billing.settle(NOVEMBER, "4.00")
+    post.switch(credits=True)
+    billing.decline(NOVEMBER)
+    assert "Declined: CHF 6.00" in await post.text()

@@ -34,6 +34,7 @@ from shared.database import write_transaction
 from shared.web.webhook_signature import signed_headers
 from tests.billing.credits.test_quoted_figures import restate
 from tests.billing.customer_year import bill_year
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import CREDIT, ON_BOTH, Billing, credit
 from tests.waiting import eventually
 from tests.webhook_receiver import WebhookReceiver
@@ -428,3 +429,25 @@ async def test_a_webhook_that_drops_repeated_calls_gets_each_correction(
         assert await webhook.transfer(ACCEPTED) is None
     assert webhook.amounts() == ["20.00", "15.00", "20.00"]
     assert len({call.headers["webhook-id"] for call in webhook.received}) == 3
+
+
+async def test_a_webhook_follows_declines_and_goodwill_without_learning_who_decided(billing, webhook):
+    async def last_amount():
+        for _ in range(2):
+            assert await webhook.transfer(ACCEPTED) is None
+        return webhook.amounts()[-1]
+
+    billing.start()
+    billing.book(credit("3.29"))
+    assert await last_amount() == "3.29"
+    for _ in range(2):
+        billing.decline()
+        assert await last_amount() == "0.00"
+        billing.reinstate()
+        assert await last_amount() == "3.29"
+    goodwill = give_goodwill(billing)
+    assert await last_amount() == "20.00"
+    take_goodwill_back(billing, goodwill)
+    assert await last_amount() == "0.00"
+    assert len({call.headers["webhook-id"] for call in webhook.received}) == len(webhook.received) == 7
+    assert not any(b"anna" in call.body or b"staff-7" in call.body for call in webhook.received)

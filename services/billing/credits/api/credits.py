@@ -25,6 +25,7 @@ from services.billing.credits.search import (
     read_last_revisions,
 )
 from services.billing.credits.write_offs.owed import read_owed
+from services.billing.customers.email_switches import find_switched_on
 from services.billing.invoices.settlements import list_undoable
 from services.billing.transfers.api import transfer_routes
 from services.billing.transfers.store import read_problem, read_references
@@ -111,6 +112,7 @@ def _record(
         "owed": read_owed(connection, balance),
         "entries": entries,
         "undoable": list_undoable(entries),
+        "emails_on": find_switched_on(connection, "credits") is not None,
         "releases": list_releases(connection, balance.subscription, credit),
         "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],
         "hold": next((one for one in held if one.credit == credit), None),

@@ -7,7 +7,7 @@ from typing import Any
 
 from fastapi import APIRouter
 from msgspec.structs import asdict
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine, select, text
 
 from garant.client.billing.credits import GoodwillResponse, GoodwillSums
 from garant.errors import InvalidRequest
@@ -17,11 +17,11 @@ from garant.money import Amount, format_amount
 from garant.time import parse_instant
 from services.billing.credits.api.limit_preview import find_held
 from services.billing.credits.goodwill import GIVEN, plan_goodwill, plan_withdrawal, read_given_together
-from services.billing.credits.ledger import book_decided, lock_bookings
+from services.billing.credits.ledger import book_decided, lock_bookings, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import read_credit
-from services.billing.credits.write_offs.declines import IS_DECLINE
-from services.billing.tables import ledger_entries
+from services.billing.credits.write_offs.entries import IS_DECLINE
+from services.billing.tables import IS_GOODWILL, ledger_entries
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.billing.credits import GiveGoodwill, WithdrawGoodwill
@@ -66,6 +66,7 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
                 if balance.granted and not body.dry_run:
                     decision = CreditDecision(GOODWILL, Amount(0), body.reason, body.author, clock())
                     book_decided(connection, [plan_withdrawal(connection, row.credit, decision)], limits)
+                    reverse_write_offs(connection, row.subscription, decision.at)
         return _add_totals(lines) | {"is_repeat": not lines}
 
     @routes.get("/goodwill", response_model=GoodwillSums)
@@ -76,7 +77,7 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
         query = select(*ledger_entries.c["account", "period", "currency", "amount"])
         query = query.where((ledger_entries.c.kind == "credit") | IS_DECLINE)
         with read_transaction(engine) as connection:
-            for row in connection.execute(query.filter_by(cause=GOODWILL)):
+            for row in connection.execute(query.where(text(IS_GOODWILL))):
                 month = f"{local_date(parse_instant(row.period), limits.zone):%Y-%m}"
                 if first <= month <= last and account in (None, row.account):
                     for sums in (total, months[month], accounts[row.account]):

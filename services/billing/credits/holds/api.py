@@ -7,8 +7,8 @@ from sqlalchemy import Engine
 
 from garant.client.billing.credits import CreditReviews, DeclinedResponse
 from garant.money import parse_amount
+from services.billing.credits.holds.decisions import decide_declines, decline_credits
 from services.billing.credits.holds.evidence import read_credit_reviews
-from services.billing.credits.holds.store import decide_declines, decline_credits
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import DeclineCredits, WithdrawDeclines

@@ -8,7 +8,7 @@ from sqlalchemy import Connection, select
 
 from garant.client.billing.credits import CreditReviews
 from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_expired, sum_open
-from services.billing.credits.write_offs.declines import IS_DECLINE
+from services.billing.credits.write_offs.entries import IS_DECLINE
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
 _MAX_REVIEWS = 200

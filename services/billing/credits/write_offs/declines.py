@@ -12,21 +12,22 @@ from uuid import uuid4
 from msgspec.structs import replace
 from sqlalchemy import Connection, delete, func, insert, select
 
-from garant.events import CreditApproved, CreditDecision
+from garant.events import Credit, CreditApproved, CreditDecision
+from garant.events.billing import GOODWILL
 from garant.events.codec import decode_credit
 from garant.money import Amount
-from garant.time import Instant
+from garant.time import Instant, format_instant
 from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
-from services.billing.credits.write_offs.entries import add_write_off
+from services.billing.credits.write_offs.entries import IS_DECLINE, add_write_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events
-from shared.calendar import local_date
+from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events, write_offs
+from shared.calendar import day_start, local_date
 from shared.database import insert_all
+from shared.terms.credit_periods import period_dates
 
 _entry = ledger_entries.c
-IS_DECLINE = _entry.settlement_key.startswith(f"write-off/{DECLINE}/")
 
 
 def book_decline(
@@ -42,6 +43,36 @@ def book_decline(
     if not is_repeat:
         amount = decision.amount + int(booked or 0)
         add_write_off(connection, of, amount, decision.at, key, decision.reason, decision.author or None)
+
+
+def find_replacements(connection: Connection, credits: Sequence[Credit], now: Instant) -> set[str]:
+    """Returns the ids of the `credits` that share time or late tickets with a declined credit. A correction
+    can grant a declined amount again under such an id, even before it withdraws the declined credit."""
+    of_batch = _entry.subscription.in_({one.subscription for one in credits}), _entry.cause != GOODWILL
+    changes = select(*_entry["credit", "note", "booked_at"]).join(write_offs).where(*of_batch, IS_DECLINE)
+    last = {row.credit: row for row in connection.execute(changes.order_by(_entry.sequence))}
+    # A restore books the withdrawal of a decline ahead of its time.
+    if not (declined := [row.credit for row in last.values() if row.note or row.booked_at > now]):
+        return set()
+    revisions = select(_entry.record).where(_entry.credit.in_(declined), _entry.total > 0)
+    earlier = [decode_credit(record.encode()) for record in connection.scalars(revisions)]
+    zone = accepted_terms(connection).zone
+    pairs = ((old, new) for old in earlier for new in credits if old.subscription == new.subscription)
+    return {new.credit for old, new in pairs if old.credit != new.credit and _overlap(old, new, zone)}
+
+
+def _overlap(old: Credit, new: Credit, zone: str) -> bool:
+    if {old.cause, new.cause} <= {"uptime", "outage"}:
+        starts, ends = zip(_span(old, zone), _span(new, zone), strict=True)
+        return max(starts) < min(ends)
+    before, after = (set(one.calculation.get("after", {}).get("tickets", ())) for one in (old, new))
+    return bool(before & after)
+
+
+def _span(credit: Credit, zone: str) -> list[str]:
+    """Returns when the credit's period or outage began and ended, as texts that sort in the order of time."""
+    bounds = [format_instant(day_start(day, zone)) for day in period_dates(credit.period) or ()]
+    return bounds or [credit.period, str(credit.calculation.get("ends_at", ""))]
 
 
 def end_increase_hold(connection: Connection, credit: str) -> None:

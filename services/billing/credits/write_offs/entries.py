@@ -13,10 +13,11 @@ from sqlalchemy import Connection, insert, select
 
 from garant.events import CreditApproved
 from garant.time import Instant
-from services.billing.credits.balances import CreditBalance
+from services.billing.credits.balances import DECLINE, CreditBalance
 from services.billing.credits.write_offs.amounts import WriteOff
 from services.billing.tables import ledger_entries, write_offs
 
+IS_DECLINE = ledger_entries.c.settlement_key.startswith(f"write-off/{DECLINE}/")
 OLD_NOTE = "forfeited at the end of the subscription"
 """The `note` of write-offs up to release 0.4.0, which also wrote off what the vendor had delayed."""
 

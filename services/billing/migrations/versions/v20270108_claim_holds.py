@@ -1,4 +1,4 @@
-"""The claims that wait for approval."""
+"""The claims that wait for approval, and an index of the goodwill in the ledger."""
 
 import sqlalchemy as sa
 from alembic import op
@@ -11,3 +11,5 @@ def upgrade() -> None:
     number = sa.BigInteger().with_variant(sa.Integer(), "sqlite")
     entry = sa.Column("entry", number, sa.ForeignKey("ledger_entries.sequence"), primary_key=True)
     op.create_table("claim_holds", entry)
+    only = sa.text("cause = 'goodwill'")
+    op.create_index("only_goodwill", "ledger_entries", ["credit"], sqlite_where=only, postgresql_where=only)

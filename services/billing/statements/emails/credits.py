@@ -112,9 +112,8 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
             is_news = one.credit in recent and _is_worth_telling(one, today)
             is_decided = (one.credit, decided_at) in queued and one.status_on(today) != "expired"
             if is_decided and one.declined:
-                is_news = one.review != "unpromised" and (
-                    one.claimed or _is_on_statement(connection, one, zone)
-                )
+                knows = one.claimed or one.used + one.settled > 0 or _is_on_statement(connection, one, zone)
+                is_news = knows and one.review != "unpromised"
             if (is_news or is_decided) and one.account == subscription.started.account:
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
