@@ -98,9 +98,9 @@ def find_held(
     """Returns the ids of the credits that the daily limits would hold if `revisions` were booked in order, on
     top of the credits that the ledger has booked on `day`."""
     entry, check = ledger_entries.c, limit_checks.c
-    sums = select(entry.credit, func.sum(entry.amount)).join_from(
-        ledger_entries, limit_checks, CHECK_OF_ENTRY
-    )
+    ever_held = select(check.entry).where(check.hold_reason.is_not(None)).correlate(None)
+    sums = select(entry.credit, func.sum(entry.amount)).join(limit_checks, CHECK_OF_ENTRY)
+    sums = sums.where(entry.sequence.in_(ever_held))  # or SQLite would read the whole ledger
     on_hold = {row[0]: int(row[1]) for row in connection.execute(sums.where(IS_HELD).group_by(entry.credit))}
     to_account: dict[tuple[str, str], Amount] = {}
     to_all: dict[str, Amount] = {}
