@@ -267,7 +267,7 @@ def release_all_credits(
 @app.command("decline")
 @click.argument("credits", nargs=-1)
 @click.option("--all", "is_all", is_flag=True, help="All credits that are held as unpromised.")
-@click.option("--reason", help="Why; the customer reads it. Only unpromised credits need none.")
+@click.option("--reason", help="The customer reads it. Stored permanently: no personal data.")
 @click.option("--undo", is_flag=True, help="Take the decline back.")
 @click.option("--dry-run", is_flag=True, help="Only show the effect.")
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
@@ -281,7 +281,10 @@ def decline_credits(
     dry_run: bool = False,
     yes: bool = False,
 ) -> None:
-    """Decline what is not yet deducted of credits, or take that back."""
+    """Decline what is not yet deducted of credits, or take that back.
+
+    Only credits that are held as unpromised need no --reason.
+    """
     if is_all == bool(credits):
         raise click.UsageError("Name the credits, or give --all.")
     if is_all + undo + (reason is not None) > 1:
@@ -338,7 +341,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
 @app.command("undo-settlement")
 @click.argument("credit")
 @click.argument("entry", type=int)
-@click.option("--reason", required=True, help="Why it is undone. The customer reads this.")
+@click.option("--reason", required=True, help="The customer reads it. Stored permanently: no personal data.")
 @author_option
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
 def undo_settlement(yes: bool, **body: str | int) -> None:

@@ -24,7 +24,7 @@ _PERCENT = TypedValue("percent", lambda text: f"{read_percent(text):f}")
 @click.option("--at", type=INSTANT, help="The time whose targets and fees count. Default: now.")
 @click.option("--amount", type=AMOUNT, help="The amount for each subscription.")
 @click.option("--percent", type=_PERCENT, help="A percentage of each monthly fee instead.")
-@click.option("--reason", required=True, help="Why it is given. Customers read it.")
+@click.option("--reason", required=True, help="Customers read it. Stored permanently: no personal data.")
 @required_key_option
 @author_option
 @dry_run_option
@@ -37,7 +37,7 @@ def give_goodwill(key: str, yes: bool, **body: Any) -> None:
 @click.command("take-back")
 @click.argument("credit")
 @click.option("--all", is_flag=True, help="Also the credits that were given together with it.")
-@click.option("--reason", required=True, help="Why it is taken back. Customers read it.")
+@click.option("--reason", required=True, help="Customers read it. Stored permanently: no personal data.")
 @author_option
 @dry_run_option
 @yes_option
