@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from weakref import WeakKeyDictionary
 
 from sqlalchemy import Engine, select
 
@@ -13,6 +14,7 @@ from services.billing.credits.sums import HELD_CREDITS
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
+from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import read_summaries
@@ -21,6 +23,9 @@ from services.billing.transfers.store import count_to_deduct
 from shared.calendar import local_date
 from shared.conditions.declarations import Finding
 from shared.database import Clock, read_transaction
+
+_CLAIMS = select(HELD_CREDITS.c.entry).filter_by(review="claim")
+_waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
 
 
 def find_conditions(
@@ -45,7 +50,8 @@ def find_conditions(
         for credit, amount in list_wrongly_lapsed(connection, rules, local_date(clock(), rules.zone)):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
-        if claims := connection.scalars(select(HELD_CREDITS.c.entry).filter_by(review="claim")).all():
+        cache = _waiting_claims.setdefault(engine, ChangeCache())
+        if claims := cache.read(connection, clock(), None, lambda: list(connection.scalars(_CLAIMS))):
             found.append(("claims_waiting", ConditionCase(value=len(claims), stage=max(claims))))
         outdated, latest_at = count_outdated(connection)
         if outdated:  # staff are told again when others join them, but once an hour at most

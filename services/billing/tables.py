@@ -103,6 +103,7 @@ APPEND_ONLY = (
     "credit_conditions",
     "claims",
     "write_offs",
+    "claim_holds",
 )
 
 counters = Table(

@@ -17,6 +17,7 @@ from services.billing.tables import (
     MAX_IN_QUERY,
     Among,
     change_log,
+    claim_holds,
     claims,
     credit_conditions,
     credit_reviews,
@@ -40,7 +41,7 @@ T = TypeVar("T")
 V = TypeVar("V")
 
 _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries, releases, claims)
-COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs)
+COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
 """The append-only tables whose new rows are noticed. Those that have no trigger for it get a row only in the
 same transaction as a table that has."""
 MUTABLE = (import_holds, credit_reviews, customers, credit_transfers)
