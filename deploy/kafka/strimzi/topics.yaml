@@ -79,7 +79,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: Changes of targets' states, how far they were observed, maintenance, corrections and request
+    garant.ch/what: Targets' states, how far they were observed, maintenance, corrections, exclusions and request
       counts.
     garant.ch/key: target
 spec:

@@ -6,13 +6,16 @@ from collections.abc import Iterator
 from datetime import datetime
 from decimal import Decimal
 from fractions import Fraction
+from typing import TYPE_CHECKING
 
 from garant.text import blank_unprintable
 from garant.time import SECOND
-from services.sla.figures.excluded_downtime import ExcludedDowntime
 from shared.calendar import zone
 from shared.locales.durations import format_duration
 from shared.locales.locale import format_offset
+
+if TYPE_CHECKING:  # that module loads pydantic and the logs, without which a replay starts sooner
+    from services.sla.figures.excluded_downtime import ExcludedDowntime
 
 
 def format_local_time(ms: int, zone_name: str) -> str:

@@ -31,8 +31,11 @@ from tests.stored_terms import store_terms
 from tests.upgrade.releases import load_dump, unpack
 
 AS_UP = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48, counts_as_up=True)))
+LEFT_OUT = Plan(uptime=replace(QUARTERLY.uptime, maintenance=Maintenance(True, 48)))
 YEARLY = Plan(uptime=replace(QUARTERLY.uptime, period="year"))
-TERMS = with_plans("gold", "silver", yearly=YEARLY, quarterly=QUARTERLY, none=NO_UPTIME, up=AS_UP)
+TERMS = with_plans(
+    "gold", "silver", yearly=YEARLY, quarterly=QUARTERLY, none=NO_UPTIME, up=AS_UP, out=LEFT_OUT
+)
 QUARTER = QuarterFigures(1_000, 100, 10, 9, "98.988", False)
 
 
@@ -282,8 +285,11 @@ def test_the_last_month_of_a_longer_period_is_awaited_until_it_has_its_figures(b
 
 
 @ON_BOTH
-@pytest.mark.parametrize(("plan", "month_ms", "quarter_ms"), [("quarterly", 290, 890), ("up", 390, 990)])
+@pytest.mark.parametrize(
+    ("plan", "month_ms", "quarter_ms"), [("out", 290, 890), ("up", 390, 990), ("quarterly", 390, 990)]
+)
 def test_months_and_quarters_have_the_measured_time_of_their_terms(http, billing, plan, month_ms, quarter_ms):
+    """The plan `quarterly` excludes no maintenance, so its excluded time is an exclusion's, which is up."""
     close(billing, "2025-12", window_ms=400, excluded_ms=100, unmeasured_ms=10, met=None, quarter=QUARTER)
     start_on(billing, ("2025-10-01", plan))
     (month,) = http.get("/months?account=A-1&since=2025-12-01").json()

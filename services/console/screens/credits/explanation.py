@@ -16,6 +16,7 @@ from garant.client.billing.portal import OwnCreditRecord
 from garant.client.reading import takes_json
 from garant.client.status.account_month import AccountMonth
 from garant.events import Credit, TargetStateChanged
+from garant.events.billing import GoodwillRevision
 from garant.events.codec import decode_ledger_record
 from garant.money import format_amount
 from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
@@ -234,12 +235,12 @@ def add_explanation(
 ) -> dict[str, Any]:
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
     are more steps than the `after` that the browser already has. `read_month` gives a customer's month."""
-    if record.cause == "goodwill":  # it has a reason, and nothing to replay
+    event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
+    if isinstance(event, GoodwillRevision):  # it has a reason, and nothing to replay
         texts = read_translations("services.console", "templates/goodwill", request.locale.language)
         request.locale = Locale(request.locale.language, request.locale.translations | texts)
-        return {"record": record, "event": read_last_revision(record), **record.event["calculation"]}
+        return {"record": record, "event": event, **event.calculation}
     explanations: CreditExplanations = request.request.app.state.explanations
-    event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
     task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
     found = task.found.explanation if task.found else None
     path = request.request.url.path
