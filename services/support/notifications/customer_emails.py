@@ -106,13 +106,13 @@ def queue_credit_emails(
 
 
 def _is_news(credit: AnnouncedCredit, told: Row[Any] | None) -> bool:
+    is_declined = bool(credit.decided_at and credit.declined)
     if told is None:
-        is_declined = bool(credit.decided_at and credit.declined)
         return not credit.only_if_told and (is_declined or credit.total != credit.approved_before)
     if credit.revision < told.revision:  # billing was restored, and books its credits again
         return False
     was_claimed = told.must_be_claimed and not credit.must_be_claimed and credit.total != 0
-    return bool(was_claimed or credit.total != told.total)
+    return bool(was_claimed or is_declined or credit.total != told.total)
 
 
 def _credit_values(

@@ -68,3 +68,16 @@ async def test_a_customer_who_has_received_a_part_is_told_that_the_rest_is_decli
     post.switch(credits=True)
     billing.decline(NOVEMBER)
     assert "Declined: CHF 6.00" in await post.text()
+
+
+async def test_the_decline_of_an_increase_is_emailed_although_nothing_was_due_before(post, billing):  # noqa: F811
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    assert await post.send()
+    billing.decline(NOVEMBER)
+    assert await post.send()
+    billing.book(credit("15.00", total="25.00", revision=2, period="2026-11"))
+    assert not await post.send()
+    billing.decline(NOVEMBER, "Still unpaid")
+    assert "Declined: CHF 25.00 Reason: Still unpaid" in await post.text()
