@@ -66,6 +66,8 @@ def _preview_and_send(route: Endpoint[GoodwillResponse], body: dict[str, Any], d
 
 
 def _describe_amount(credit: GoodwillCredit) -> str:
-    held = ", held by a daily limit" * credit.held
-    offset = f"; the {credit.received} already received is offset against later credits"
-    return f"{credit.currency} {credit.amount}{held}{offset * (credit.received != '0.00')}"
+    notes = ", held by a daily limit" * credit.held
+    notes += f"; it recently got {credit.earlier} of other goodwill" * (credit.earlier != "0.00")
+    if credit.received != "0.00":
+        notes += f"; the {credit.received} already received is offset against later credits"
+    return f"{credit.currency} {credit.amount}{notes}"

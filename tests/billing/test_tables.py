@@ -28,6 +28,7 @@ from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import (
     APPEND_ONLY,
     BILLING_DATABASE,
+    claim_holds,
     credit_notes,
     invoices,
     ledger_entries,
@@ -60,6 +61,7 @@ def billing(billing: Billing) -> Billing:
     with write_transaction(billing.engine) as connection:
         connection.execute(insert(credit_notes).values(note))
         connection.execute(insert(write_offs).values(entry=1))
+        connection.execute(insert(claim_holds).values(entry=1))
     return billing
 
 

@@ -36,8 +36,7 @@ def test_goodwill_is_previewed_given_shared_and_taken_back(
         page.get_by_role("button", name="Preview").click()
         expect(page.get_by_text("A daily limit would hold 1")).to_be_visible()
         assert not find_accessibility_problems(page)
-        page.get_by_label("Credit for each").fill("12,5")
-        page.get_by_label("Unit").select_option("percent")
+        page.get_by_label("Credit for each").fill("12,5 %")
         page.get_by_role("button", name="Give goodwill").click()
         expect(page.get_by_text("changed since the last preview")).to_be_visible()
         assert BILLING.get("/credits", account=account) == []

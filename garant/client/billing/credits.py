@@ -219,6 +219,7 @@ class GoodwillCredit(Answer):
     amount: MoneyText
     currency: str
     held: bool = Field(default=False, description="Whether a daily limit holds the new credit")
+    earlier: MoneyText = Field(default="0.00", description="The subscription's other recent goodwill")
     received: MoneyText = Field(default="0.00", description="What was deducted or paid before a withdrawal")
 
 

@@ -6,6 +6,7 @@ credits: the first revision gives one, and the second takes it back.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from datetime import date, timedelta
 from fractions import Fraction
@@ -21,7 +22,7 @@ from garant.events.billing import GOODWILL, GoodwillRevision
 from garant.events.codec import decode_ledger_record, encode
 from garant.events.sla import POSITION_PENDING
 from garant.money import Amount, has_minor_unit, parse_amount, round_half_up
-from garant.time import Instant, format_instant
+from garant.time import DAY, Instant, format_instant
 from services.billing.credits.ledger import ReceivedCredit, book_restored, lock_bookings
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.restored_events import book_restored_events
@@ -41,6 +42,16 @@ GIVEN = select(ledger_entries).where(text(IS_GOODWILL), _entry.revision == 1)
 def read_given_together(connection: Connection, name: str) -> Sequence[Row[Any]]:
     """Returns the ledger entries of one request for goodwill. The ids of its credits all end in `name`."""
     return sorted(connection.execute(GIVEN.where(_entry.credit.endswith(f"/{name}", autoescape=True))))
+
+
+def sum_recent(connection: Connection, at: int | None, now: int) -> Counter[str]:
+    """Sums by subscription the goodwill given in the last 30 days, or since `at` (ms) if that is earlier.
+    Staff see it in a preview, so that two colleagues do not both pay for one outage."""
+    since, sums = format_instant(min(at or now, now - 30 * DAY)), Counter[str]()
+    query = select(_entry.subscription, _entry.amount).where(text(IS_GOODWILL), _entry.kind == "credit")
+    for subscription, amount in connection.execute(query.where(_entry.period >= since)):
+        sums[subscription] += amount
+    return sums
 
 
 def plan_goodwill(

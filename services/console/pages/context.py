@@ -27,7 +27,7 @@ from services.console.pages.renderer import render_page
 from shared.calendar import local_date
 from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
 from shared.profile.features import Feature
-from shared.terms.credit_periods import read_period, split_credit_id
+from shared.terms.credit_periods import credit_day, read_period, split_credit_id
 
 log = structlog.get_logger()
 T = TypeVar("T")
@@ -161,7 +161,10 @@ class PageContext(ABC):
         if cause == "response":
             return self.locale.text("credit_for_response", ticket=split_credit_id(credit)[2])
         if cause == "goodwill":
-            return self.locale.text("credit_for_goodwill")
+            given = credit_day(period, self.zone)  # a transfer's id has no date
+            return self.locale.text("credit_for_goodwill") + (
+                f", {self.locale.short_day(given)}" if given else ""
+            )
         if cause == "outage":
             day = local_date(parse_instant(period), self.zone)
             return self.locale.text("credit_for_outage", day=self.locale.short_day(day))

@@ -14,7 +14,7 @@ from cli.audit.checks.billing_credits import _compare_ledger, _Stored
 from cli.audit.checks.verification import _read_ledger
 from garant.events.codec import Undecodable, decode_credit, encode
 from garant.money import Amount
-from garant.time import DAY, MINUTE
+from garant.time import DAY, MINUTE, format_instant
 from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
@@ -74,6 +74,18 @@ def test_goodwill_is_previewed_given_once_and_deducted(it: Restorable, http: Tes
     assert lines(invoice) == [("fee", "1200.00"), (preview["credits"][0]["credit"], "-20.00")]
     (logged,) = http.get("/activity").json()
     assert (logged["action"], logged["author"], logged["account"]) == ("credit.given", "anna", "A-1")
+
+
+def test_a_preview_names_recent_goodwill_that_stands(it: Restorable, http: TestClient) -> None:
+    def earlier(**changes: Any) -> str:
+        return give(http, goodwill="G-3", dry_run=True, **changes)["credits"][0]["earlier"]
+
+    outage = format_instant(it.clock())
+    give(http)
+    take_back(http, give_one(http, goodwill="G-2", amount="5"))
+    assert earlier() == "20.00"
+    it.clock.now += 31 * DAY
+    assert (earlier(), earlier(at=outage)) == ("0.00", "20.00")
 
 
 @pytest.mark.parametrize("other", [{"amount": "21"}, {"reason": "Other"}, {"subscriptions": ["S-2"]}])

@@ -16,7 +16,13 @@ from garant.events.billing import GOODWILL
 from garant.money import Amount, format_amount
 from garant.time import parse_instant
 from services.billing.credits.api.limit_preview import find_held
-from services.billing.credits.goodwill import GIVEN, plan_goodwill, plan_withdrawal, read_given_together
+from services.billing.credits.goodwill import (
+    GIVEN,
+    plan_goodwill,
+    plan_withdrawal,
+    read_given_together,
+    sum_recent,
+)
 from services.billing.credits.ledger import book_decided, lock_bookings, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import read_credit
@@ -43,9 +49,12 @@ def goodwill_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRo
             credits = [one.credit for one in planned]
             new = [(one.account, one.credit, one.currency, format_amount(one.total)) for one in credits]
             held = set(() if is_repeat else find_held(connection, new, local_date(now, limits.zone), limits))
+            recent = Counter[str]() if is_repeat else sum_recent(connection, body.at, now)
             if not (body.dry_run or is_repeat):
                 book_decided(connection, planned, limits)
-        lines = [asdict(one) | {"held": one.credit in held} for one in credits]
+        lines = [
+            asdict(one) | {"held": one.credit in held, "earlier": recent[one.subscription]} for one in credits
+        ]
         return _add_totals(lines) | {"is_first": is_first, "is_repeat": is_repeat}
 
     @routes.post("/goodwill/withdrawals", response_model=GoodwillResponse)
