@@ -33,7 +33,8 @@ def activity_row(source: str, number: int, at: int, action: str, fields: Mapping
     `source` and `number` give the same id; `number` orders the changes of one millisecond."""
     values = {**fields, "subject": fields.get(id_field(action))}
     if action in ("target.excluded", "target.exclusion_withdrawn"):
-        values["reason"] = fields.get("cause")
+        only = ", ".join(fields.get("subscriptions") or ())
+        values["reason"] = f"{fields['cause']} ({only})" if only else fields.get("cause")
     texts = {name: _printable(str(values.get(name) or "")[:length]) for name, length in _LENGTHS.items()}
     digest = sha256(source.encode()).hexdigest()
     return {"id": f"{number:016x}{digest[:24]}", "at": at, "action": action, **texts}

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
+from markupsafe import Markup
 from msgspec import to_builtins
 from playwright.sync_api import Page, expect
 
 from garant.client import BILLING, STATUS
 from garant.terms import Clause, Texts
+from services.console.pages.renderer import _environment, read_locale
 from services.console.screens.targets.exclusions import begin_exclusion
+from services.sla.audit.credit_preview import CreditChange, CreditPreview
 from tests.console.conftest import find_accessibility_problems
 
 
@@ -50,11 +53,13 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
     assert find_accessibility_problems(olga) == []
     confirm.click()
     expect(olga.locator("li", has_text="Flood <b>")).to_contain_text("brewers · Olga")
+    expect(olga.get_by_text("Has an exclusion")).to_be_visible()
 
     olga.get_by_role("button", name="Withdraw exclusion").click()
     expect(olga.locator("#credit-preview")).to_contain_text("brewers")
     olga.get_by_role("button", name="Withdraw exclusion").click()
     expect(olga.get_by_text("Withdrawn by Olga")).to_be_visible()
+    expect(olga.get_by_text("Has an exclusion")).to_have_count(0)
 
     olga.goto(f"/targets/cellar/exclude?start={times['starts_at']}&cause=Fire&subscription=vintners")
     expect(olga.get_by_label("Cause", exact=True)).to_have_value("Fire")
@@ -71,3 +76,14 @@ def test_each_clause_is_offered_once_in_the_vendors_language() -> None:
     request.status.call.return_value = [Mock(terms=one) for one in ({}, terms, terms)]
     begin_exclusion(request, "cellar")
     assert request.render.call_args.kwargs["clauses"] == [("Höhere Gewalt", "Höhere Gewalt")]
+
+
+def test_a_preview_for_the_open_month_is_headed_by_the_expected_change() -> None:
+    ids = "A-1", "S-1", "S-1/uptime/2027-06", "uptime", "2027-06", "2027-06"
+    preview = CreditPreview([CreditChange(*ids, "CHF", 60_00, 0, 60_00, "expected")])
+    locale = read_locale("en", "targets")
+    values = {"request": MagicMock(), "locale": locale, "t": locale.text, "credit_name": Mock()}
+    macros = _environment().get_template("targets/credit_preview.html").make_module(values)
+    words = Markup(macros.credits(preview)).striptags()  # noqa: S704
+    assert "CHF 60.00 less in credits" in words
+    assert "CHF 0.00 more" not in words

@@ -86,7 +86,7 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
         assert count_records(topics) == before + 2
         logged = [one for one in STATUS.get("/activity") if "exclu" in one["action"]]
         assert [(one["author"], one["reason"]) for one in logged] == [
-            (by, made["cause"]) for by in ("otto", "olga")
+            (by, f"{made['cause']} ({made['subscriptions'][0]})") for by in ("otto", "olga")
         ]
 
         keyed = STATUS.post(ROUTE, BODY, key="once")

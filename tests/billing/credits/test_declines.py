@@ -15,6 +15,7 @@ from garant.events import CreditDecision
 from garant.events.codec import decode_credit, encode
 from garant.money import Amount, format_amount
 from garant.time import DAY
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import is_deductible
 from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.events import publish_approved
@@ -287,3 +288,20 @@ def test_the_api_declines_only_with_a_reason_and_the_expected_amount(billing, ht
     }
     assert shown.items() <= http.get(f"/credits/{CREDIT}").json().items()
     assert http.post("/declines/withdrawals", json=body).json() == {"credits": [CREDIT]}
+
+
+def test_the_preview_of_a_correction_shows_that_a_declined_credits_increase_is_held(billing, http):
+    http.app.include_router(limit_preview_routes(billing.engine, billing.limits, billing.clock))
+    billing.start()
+    billing.book(credit("80.00"))
+
+    def held(amount, total):
+        body = {
+            "revisions": [["A-1", CREDIT, "CHF", amount]],
+            "conditions": {CREDIT: [total, False, None, False]},
+        }
+        return http.post("/credit-limits/preview", json=body).json()["held"]
+
+    assert held("120.00", "200.00") == []
+    billing.decline()
+    assert (held("120.00", "200.00"), held("-30.00", "50.00")) == ([CREDIT], [])

@@ -47,6 +47,7 @@ def test_only_the_months_leave_out_what_is_excluded_for_all(subtracts):
     html = render(after, "en/components/shop/index.html").replace("\xa0", " ")
     assert html.count("Excluded from the SLA (10 hours): <bdi>Flood &lt;b&gt;") == 2  # month and outage
     assert "down for 20 hours" in html
+    assert "<td>10 h <small>not counting 10 hours of excluded downtime" in html
     assert "olga" not in html
     assert page.record(WITHDRAWAL).at(NOW) == before
 

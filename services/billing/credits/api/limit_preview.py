@@ -28,8 +28,8 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
 
     @routes.post("/credit-limits/preview")
     def preview(body: ProposedRevisions) -> LimitPreviewResponse:
-        """Shows which of the proposed credits the daily limits would hold if they were granted now. Nothing
-        is booked."""
+        """Shows which of the proposed credits a daily limit or a decline would hold if they were granted
+        now. Nothing is booked."""
         with read_transaction(engine) as connection:
             today = local_date(clock(), limits.zone)
             held = find_held(connection, body.revisions, today, limits) if body.revisions else []
@@ -37,9 +37,11 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
             lowered = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) < 0}
             entries = read_entries(connection, *{credit_subscription(one) for one in lowered})
             balances = compute_balances([one for one in entries if one.credit in lowered])
+            declined = {after.credit for _, after in revised if after.decline_reason and after.open > 0}
+            raised = {credit for _, credit, _, amount in body.revisions if parse_amount(amount) > 0}
             return LimitPreviewResponse(
                 deducted={one.credit: format_amount(one.used + one.settled) for one in balances},
-                held=held,
+                held=sorted({*held, *(declined & raised)}),
                 unpublished_events=EVENT_OUTBOX.count_unsent(connection)[0],
                 payable={
                     after.credit: format_amount(_made_payable(before, after)) for before, after in revised
