@@ -122,6 +122,7 @@ def _credit_values(
         return "" if amount is None else locale.money(format_amount(amount), credit.currency)
 
     before = credit.approved_before if told is None else told.total
+    is_reinstated = told and not credit.decline_reason  # a decline also stands when its credit falls to 0
     return {
         "name": credit.names[locale.language],
         "subscription": names.get(credit.subscription, credit.subscription),
@@ -134,7 +135,7 @@ def _credit_values(
         "outcome": credit.outcome,
         "declined": money(credit.declined or None),
         "decline_reason": credit.decline_reason,
-        "decision": credit.decided_at and ("declined" if credit.declined else told and "reinstated"),
+        "decision": credit.decided_at and ("declined" if credit.declined else is_reinstated and "reinstated"),
     }
 
 

@@ -56,7 +56,9 @@ async def test_a_decline_by_command_is_previewed_and_corrects_a_sent_statement(d
         statement = " ".join(attached((await desk.send())["C-1"]).split())
         assert "Declined (Invoices 7 & 8 are" in statement
         assert "Lapsed" not in statement
+        assert "so nothing changes" in garant(decline, "--reason", "Another reason")
         assert "taken back: 1" in garant(decline, "--undo")
+        assert "is not declined" in garant(decline, "--undo")
     logged = [one["action"] for one in desk.http.get("/activity").json() if one["author"] == "carla"]
     assert sorted(logged) == ["credit.declined", "credit.reinstated"]
 
@@ -81,3 +83,15 @@ async def test_the_decline_of_an_increase_is_emailed_although_nothing_was_due_be
     assert not await post.send()
     billing.decline(NOVEMBER, "Still unpaid")
     assert "Declined: CHF 25.00 Reason: Still unpaid" in await post.text()
+
+
+async def test_a_declined_credit_that_falls_to_nothing_is_not_called_reinstated(post, billing):  # noqa: F811
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    assert await post.send()
+    billing.decline(NOVEMBER)
+    billing.book(credit("-10.00", total="0.00", revision=2, period="2026-11"))
+    text = await post.text()
+    assert "Status: Withdrawn" in text
+    assert "no longer decline" not in text
