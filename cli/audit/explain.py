@@ -14,8 +14,10 @@ from rich.console import Console
 from cli.audit.explanation_page import print_explanation
 from cli.format1.locations import archive_option
 from cli.local.find_broker import connect_kafka, report_waiting
+from cli.terminal.output import one_line
 from garant.client import BILLING
-from garant.client.billing.credits import GET_CREDIT
+from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
+from garant.errors import OperatorError
 from garant.events.codec import encode
 from services.sla.audit.explain.credit_proof import prove_credit
 from services.sla.audit.explain.explanation import Explanation
@@ -24,6 +26,7 @@ from shared.terms.credit_periods import split_credit_id
 
 _WIDTH = 100
 """The width of the text, also when it is written to a file."""
+_BILLING_TIMEOUT_S = 5
 
 
 @click.command()
@@ -45,9 +48,8 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
         for one in (entry for entry in record.entries if entry.revision):
             done = "given" if one.revision == 1 else "taken back"
             lines.append(f"{one.booked_at}: {one.currency} {one.amount.lstrip('-')} {done}: {one.note}")
-        if record.declined != "0.00":
-            lines.append(f"{record.currency} {record.declined} is declined: {record.decline_reason}")
-        click.echo(encode({"credit": record.event}) if as_json else "\n".join(lines))
+        lines += _describe_decisions(record)
+        click.echo(encode({"credit": record.event}) if as_json else "\n".join(map(one_line, lines)))
         return
     settings = connect_kafka()
     explanation = prove_credit(settings, credit, full_replay, report_waiting)
@@ -58,8 +60,23 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
         console = Console(highlight=False)
         console.width = min(console.width, _WIDTH) if console.is_terminal else _WIDTH
         print_explanation(console, explanation, evidence)
+        try:
+            record = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S).call(GET_CREDIT, credit)
+            lines = _describe_decisions(record)
+        except OperatorError:  # an auditor may have access to Kafka alone
+            lines = ["Billing could not be asked whether this credit is declined or on hold."]
+        for line in lines:
+            click.echo(f"\n{one_line(line)}")
     if not explanation.replay_agrees:
         raise SystemExit(1)
+
+
+def _describe_decisions(record: CreditRecordResponse) -> list[str]:
+    """What keeps the customer from getting the calculated amount. Only billing knows that."""
+    lines = [f"{record.currency} {record.open} is on hold until staff release it."] if record.held else []
+    if record.declined != "0.00":
+        lines.insert(0, f"{record.currency} {record.declined} is declined: {record.decline_reason}")
+    return lines
 
 
 def _reader_of(archive: str) -> ReadArchive:

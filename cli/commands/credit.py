@@ -295,7 +295,7 @@ def decline_credits(
         raise OperatorError(f"{others[0]} is not held as unpromised; give the customer a --reason")
     chosen, declined = credits or unpromised, 0
     amounts = {one: _preview_decline(one, undo) for one in chosen if is_decision or dry_run}
-    if reason:
+    if reason and set(amounts.values()) != {"0.00"}:
         click.echo("Customers read the reason in portal, explanation and statement, without your name.")
         emailed = "A customer who claimed the credit or was told of it gets an email."
         click.echo(emailed if BILLING.call(GET_CREDIT, chosen[0]).emails_on else "No email is sent.")
@@ -316,7 +316,12 @@ def _preview_decline(credit: str, undo: bool) -> str:
     parts = one.open, one.claimable, one.written_off if undo else "0"
     amount = format_amount(max(sum(map(parse_amount, parts)), 0))
     effect = "is due again, subject to any earlier hold or condition" if undo else "will not be paid"
-    click.echo(f"{credit}: {one.currency} {amount} of {one.granted} {effect}")
+    if undo and not (one.decline_reason or (one.review == "unpromised" and one.written_off != "0.00")):
+        click.echo(f"{credit} is not declined, so nothing changes")
+    elif not undo and amount == "0.00":
+        click.echo(f"{credit} is already paid, declined or written off, so nothing changes")
+    else:
+        click.echo(f"{credit}: {one.currency} {amount} of {one.granted} {effect}")
     return amount
 
 
@@ -464,5 +469,5 @@ def _why_not_deducted(credit: CreditResponse) -> str:
     if credit.status == "claimable":
         return f"to be claimed by {credit.claim_until}" if credit.claim_until else "to be claimed"
     if credit.held:
-        return credit.review or "beyond a limit"
+        return "held after a decline" if credit.review == "declined" else credit.review or "beyond a limit"
     return "incomplete" if credit.incomplete else "declined" if credit.declined != "0.00" else ""

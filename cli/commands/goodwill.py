@@ -31,6 +31,8 @@ _PERCENT = TypedValue("percent", lambda text: f"{read_percent(text):f}")
 @yes_option
 def give_goodwill(key: str, yes: bool, **body: Any) -> None:
     """Give a goodwill credit to one or more subscriptions."""
+    if (body["amount"] or "").startswith("-"):
+        raise click.UsageError("--amount must be positive. To undo goodwill, use `garant credit take-back`.")
     _preview_and_send(GIVE_GOODWILL, body | {"goodwill": key}, "given", yes)
 
 
@@ -59,7 +61,9 @@ def _preview_and_send(route: Endpoint[GoodwillResponse], body: dict[str, Any], d
         click.echo(
             f"warning: This is the first goodwill. {readers} must know the cause `goodwill`.", err=True
         )
-    if not body["dry_run"]:
+    if body["dry_run"]:
+        click.echo("Nothing was changed: this is a dry run.")
+    else:
         if not yes and is_interactive():
             click.confirm("Continue?", abort=True)
         click.echo(f"{done}: {len(BILLING.call(route, body=body).credits)}")

@@ -83,6 +83,7 @@ def test_a_preview_for_the_open_month_is_headed_by_the_expected_change() -> None
     preview = CreditPreview([CreditChange(*ids, "CHF", 60_00, 0, 60_00, "expected")])
     locale = read_locale("en", "targets")
     values = {"request": MagicMock(), "locale": locale, "t": locale.text, "credit_name": Mock()}
+    values["customer_name"] = str
     macros = _environment().get_template("targets/credit_preview.html").make_module(values)
     words = Markup(macros.credits(preview)).striptags()  # noqa: S704
     assert "CHF 60.00 less in credits" in words

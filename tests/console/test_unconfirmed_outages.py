@@ -34,6 +34,7 @@ def test_a_credit_that_rests_on_a_monitor_waits_until_the_outage_is_confirmed(ol
     assert (credit["status"], credit["review"]) == ("held", "unconfirmed")
     explained = garant_in(installation)("explain", credit["credit"])
     assert "because: reported by Uptime Kuma from kuma" in " ".join(explained.split()), explained
+    assert f"CHF {credit['open']} is on hold until staff release it" in explained
     olga.goto(f"/customers/{name}")
     expect(olga.get_by_text("Under review:")).to_be_visible()
     olga.goto(f"/credits/{credit['credit']}")

@@ -189,7 +189,7 @@ def _find_lines(
     raise InvalidRequest(
         f"Garant would have invoiced {draft.currency} {format_amount(draft.total)} ({', '.join(parts)}), not "
         f"{format_amount(lost.total)}. First enter earlier invoices, and repeat lost changes of prices or "
-        "addresses, releases and claims; or set accept_total, and settle its credits by hand"
+        "addresses, the seller, releases and claims; or set accept_total, and settle its credits by hand"
     )
 
 
