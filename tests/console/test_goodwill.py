@@ -39,6 +39,7 @@ def test_goodwill_is_previewed_given_shared_and_taken_back(
         page.get_by_label("Credit for each").fill("12,5 %")
         page.get_by_role("button", name="Give goodwill").click()
         expect(page.get_by_text("changed since the last preview")).to_be_visible()
+        expect(page.get_by_label("Unit")).to_have_value("percent")
         assert BILLING.get("/credits", account=account) == []
         page.get_by_role("button", name="Give goodwill").dblclick()
         expect(page.locator("#explanation")).to_contain_text("Sorry for <b>Monday</b>")

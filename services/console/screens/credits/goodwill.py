@@ -54,7 +54,9 @@ def _read_gift(request: RequestContext) -> dict[str, Any]:
     if bool(ids) == bool(target):
         form.refuse("subscriptions", "goodwill_either")
     at = form.moment("at", request.zone, required=False)
-    is_share = form.values.get("unit") == "percent" or form.values.get("amount", "").rstrip().endswith("%")
+    if form.values.get("amount", "").rstrip().endswith("%"):
+        form.values = {**form.values, "unit": "percent"}
+    is_share = form.values.get("unit") == "percent"
     size = {"percent": f"{form.percent('amount') or 0:f}"} if is_share else {"amount": form.amount("amount")}
     return {
         "goodwill": form.key,
