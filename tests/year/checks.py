@@ -13,7 +13,7 @@ from tests.oracle.periods import period_named
 from tests.year.expected import Budget, first_day, forecast_budget, measured_ms
 from tests.year.installation import contact_address, page_text, pdf_text, to_ms
 from tests.year.journal_oracle import judged_figures
-from tests.year.story import CUSTOMERS
+from tests.year.story import APOLOGY, CUSTOMERS
 
 _FIGURES = ("window_ms", "excluded_ms", "unmeasured_ms", "down_ms", "uptime_percent", "met")
 _WITH_VAT = Decimal("1.081")
@@ -25,6 +25,7 @@ _STATUS_WORDS = {
     "deducted": {"console": "Deducted", "portal": "Settled"},
     "withdrawn": {"console": "Withdrawn", "portal": "No longer due"},
     "overpaid": {"console": "deducted in excess", "portal": "Reduced"},
+    "declined": {"console": "Declined", "portal": "Declined"},
 }
 
 
@@ -33,8 +34,10 @@ def _money(amount):
 
 
 def _minutes(ms):
-    """Such as "8 h 45 min", rounded down."""
+    """Such as "8 h 45 min" or "1 day 17 h", rounded down."""
     hours, minutes = divmod(ms // 60_000, 60)
+    if hours // 24 == 1:
+        return f"1 day {_minutes(ms - 24 * 3_600_000)}"
     if hours:
         return f"{hours} h {minutes:02} min" if minutes else f"{hours} h"
     return f"{minutes} min" if minutes else "–"
@@ -65,13 +68,20 @@ def _invoice_totals(expected, account):
     return [(price - deducted) * _WITH_VAT for deducted in expected.deductions[account].values()]
 
 
+def _name_in_story(booked):
+    is_goodwill = booked["cause"] == "goodwill"
+    return f"{booked['subscription']}/goodwill/{booked['period'][:7]}" if is_goodwill else booked["credit"]
+
+
 def check_booked(installation, expected):
-    """The story, the oracle and billing have the same credits and closed months."""
+    """The story, the oracle and billing have the same credits and closed months. The oracle reads the
+    journal, which has no goodwill."""
     results = installation.oracle.results_at(to_ms(installation.now))
     totals = {name: str(credit.total) for name, credit in expected.credits.items()}
-    assert {name: credit["total"] for name, credit in results.credits.items()} == totals
+    earned = {name: totals[name] for name in expected.credits_for("uptime")}
+    assert {name: credit["total"] for name, credit in results.credits.items()} == earned
     booked = BILLING.get_all("/credits")
-    assert {credit["credit"]: credit["granted"] for credit in booked} == totals
+    assert sorted((_name_in_story(credit), credit["granted"]) for credit in booked) == sorted(totals.items())
     held = {name for name, credit in expected.credits.items() if credit.status == "held"}
     assert {credit["credit"] for credit in booked if credit["held"]} == held
     for account, customer in CUSTOMERS.items():
@@ -108,11 +118,12 @@ def _check_statements(installation, expected):
             assert _pick(judged) == _pick(judged_figures(closed)), (account, month)
             assert judged["is_under_review"] == is_under_review, (account, month)
         assert bool(shown["termination"]) == ("may_terminate" in closed), (account, month)
-        credit = expected.credit_for(account, month)
+        credits = filter(None, (expected.credit_for(account, month), expected.goodwill_in(account, month)))
         listed = [
             (row["total"], row["is_under_review"]) for row in statement["credits"] if row["is_of_month"]
         ]
-        assert listed == ([(str(credit.total), credit.status == "held")] if credit else []), (account, month)
+        wanted = [(str(one.total), one.status == "held") for one in credits]
+        assert sorted(listed) == sorted(wanted), (account, month)
 
 
 def _assert_statement_text(text, expected, account, month):
@@ -126,12 +137,13 @@ def _assert_statement_text(text, expected, account, month):
         assert re.search(row, text), (row, text)
     assert ("You may terminate" in text) == ("may_terminate" in closed and not is_under_review), text
     assert ("This right is under review" in text) == ("may_terminate" in closed and is_under_review), text
+    table = text.partition("Credits Description")[2].partition("Amounts exclude")[0]
     if credit := expected.credit_for(account, month):
-        assert (
-            _money(credit.total) in text.partition("Credits Description")[2].partition("Amounts exclude")[0]
-        )
-    else:
-        assert "No credits for this month" in text
+        assert _money(credit.total) in table
+        assert ("Declined" in table) == (credit.status == "declined"), table
+    if goodwill := expected.goodwill_in(account, month):
+        assert re.search(f"Goodwill credit.*{APOLOGY} {_money(goodwill.total)}", table), table
+    assert ("No credits for this month" in text) == (not credit and not goodwill), text
 
 
 def _check_statement_emails(installation, expected):
@@ -162,10 +174,16 @@ def _check_other_emails(installation, expected):
         texts = " ".join(email.text for email in emails)
         last_told = dict(re.findall(r"Credit: uptime in ([\w ]+) -.*?Amount: (CHF \S+)", texts))
         assert last_told == {
-            _period_words(name): _money(credit.total)
+            _period_words(name): _money(0 if credit.status == "declined" else credit.total)
             for name, credit in expected.credits_of(account).items()
-            if credit.status not in ("held", "withdrawn")
+            if "/uptime/" in name and credit.status not in ("held", "withdrawn")
         }
+        goodwill = [credit for name, credit in expected.credits_of(account).items() if "/goodwill/" in name]
+        told = re.findall(rf"Goodwill credit \({APOLOGY}\).*?Amount: (CHF \S+)", texts)
+        assert told == [_money(credit.total) for credit in goodwill], texts
+        pdfs = " ".join(email.pdf_text for email in invoices)
+        invoiced = re.findall(r"Goodwill credit, [\w ]+ 8\.1% \N{MINUS SIGN}(\S+)", pdfs)
+        assert invoiced == [str(one.total) for one in goodwill if one.status == "deducted"], pdfs
     assert SUPPORT.get("/notifications/pending") == []
 
 
@@ -193,7 +211,12 @@ def _check_report(installation, expected):
         earned = sum(expected.credit_for(*name).total for name in missed)
         assert [Decimal(credits["credits"]) for credits in row["credits"]] == [earned], account_or_month
     totals = _part(installation.console().open_page(f"/reports?from={first}&to={last}"), "totals")
-    assert f"Credits earned {_money(sum(credit.total for credit in expected.credits.values()))}" in totals
+    earned, given = (
+        sum(credit.total for credit in expected.credits_for(cause).values())
+        for cause in ("uptime", "goodwill")
+    )
+    assert f"Credits earned {_money(earned)}" in totals
+    assert re.findall(r"Goodwill (CHF \S+)", totals) == ([_money(given)] if given else [])
 
 
 def _check_budgets(installation, expected):
@@ -234,7 +257,8 @@ def _assert_credit_rows(page, credits, site):
     rows = _rows(page, "credit")
     assert len(rows) == len(credits), rows
     for name, credit in credits.items():
-        words = f"Uptime in {_period_words(name)}", _money(credit.total), _STATUS_WORDS[credit.status][site]
+        title = "Goodwill credit" if "/goodwill/" in name else f"Uptime in {_period_words(name)}"
+        words = title, _money(credit.total), _STATUS_WORDS[credit.status][site]
         assert any(all(word in row for word in words) for row in rows), (words, rows)
 
 
@@ -283,7 +307,8 @@ def _check_verify(installation, expected):
     printed = installation.garant("verify --settle 0 --processes 1")
     left_out = printed.partition("Not compared:\n")[2].partition("\n\n")[0].splitlines()
     assert [line for line in left_out if "Kafka keeps probe results" not in line] == []
-    assert int(re.search(r"(\d+) credits? in the ledger", printed)[1]) >= len(expected.credits)
+    replayed = int(re.search(r"(\d+) credits? in the ledger", printed)[1])
+    assert replayed >= len(expected.credits_for("uptime"))
 
 
 CHECKS = (

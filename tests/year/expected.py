@@ -69,6 +69,7 @@ class Expected:
             {tuple(name.split("/")) for name in names} for names in (stop.under_review, stop.outdated)
         )
         self.changed_months, self.just_sent = self.under_review - under_review, self.outdated - outdated
+        self.just_sent -= {tuple(name.split("/")) for name in stop.valid_again}
         self.under_review, self.outdated = under_review, outdated
 
     def calculate(self, installation):
@@ -96,8 +97,15 @@ class Expected:
     def credits_of(self, account):
         return {name: credit for name, credit in self.credits.items() if name.startswith(f"{account}/")}
 
+    def credits_for(self, cause):
+        """All credits for "uptime" or for "goodwill"."""
+        return {name: credit for name, credit in self.credits.items() if f"/{cause}/" in name}
+
+    def goodwill_in(self, account, month):
+        return self.credits.get(f"{account}/goodwill/{month}")
+
     def credit_for(self, account, month):
-        """The credit for the period that this month belongs to, or None."""
+        """The uptime credit for the period that this month belongs to, or None."""
         return self.credits.get(f"{account}/uptime/{_period_of(account, first_day(month)).name}")
 
 

@@ -173,8 +173,8 @@ class Installation:
             self._browsers[site, person] = self._stack.enter_context(browser)
         return self._browsers[site, person]
 
-    def public_page(self):
-        return self._browser("STATUS").open_page("/")
+    def public_page(self, path="/"):
+        return self._browser("STATUS").open_page(path)
 
     def console(self):
         """The browser of a member of staff, signed in."""

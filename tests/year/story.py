@@ -16,7 +16,7 @@ from garant.client import STATUS, send_request
 from tests.locations.receiver import alert_call
 from tests.oracle.clock import parse
 from tests.waiting import eventually
-from tests.year.installation import STAFF_ADDRESS, contact_address, page_text, to_ms
+from tests.year.installation import STAFF_ADDRESS, contact_address, page_text, pdf_text, to_ms
 
 
 class Customer(NamedTuple):
@@ -35,13 +35,16 @@ class Stop(NamedTuple):
     at: str
     action: Callable | None = None
     credits: Mapping[str, str] = {}
-    """The total and the status of each credit that has changed since the last stop."""
+    """The total and the status of each credit that has changed since the last stop. Goodwill is named by the
+    month in which it was given, because its id is a hash."""
     credit_notes: Mapping[str, str] = {}
     """The amount before VAT of each new credit note, by account."""
     under_review: Sequence[str] = ()
     """All months whose verdict is under review at this stop."""
     outdated: Sequence[str] = ()
     """All months whose statement waits for a correction. A month leaves this list by being sent."""
+    valid_again: Sequence[str] = ()
+    """The months that leave that list without being sent, because their change was undone."""
     check: Callable | None = None
     """Asserts what is special about this stop."""
 
@@ -57,11 +60,22 @@ OUTAGES = {
     "shop": [
         ("2026-11-17 10:00", "2026-11-17 10:20"),
         ("2026-12-31 22:00", "2027-01-01 04:00"),
+        ("2027-06-22 00:00", "2027-06-22 23:00"),
         ("2027-09-14 08:00", "2027-09-14 17:00"),
         ("2027-10-30 23:00", "2027-10-31 06:00"),  # eight hours, because summer time ends
     ],
     "api": [("2027-07-12 06:00", "2027-07-12 16:00")],
 }
+APOLOGY = "Sorry for the night"
+_PRIVATE_CAUSE = "Your own load test"
+_PUBLIC_CAUSE = "A flooded data centre"
+_DECLINE_REASON = "An invoice is overdue"
+_AUTHOR = "ottilie"
+"""The member of staff who excludes, declines and gives goodwill."""
+_GIVE_GOODWILL = (
+    f"credit give --target shop --at 2026-12-31T22:00:00Z --percent 5 --key new-year --reason '{APOLOGY}' "
+    f"--by {_AUTHOR}"
+)
 
 
 def _commands(*commands):
@@ -89,8 +103,14 @@ def _move_in(installation):
         )
 
 
-def _claim_in_portal(installation):
+def _claim_in_portal_and_give_goodwill(installation):
     installation.portal("quadri").press("/credits/quadri/uptime/2026-Q4", "Claim")
+    assert "given: 3" in installation.garant(_GIVE_GOODWILL)
+
+
+def _withdraw_exclusion_for_all(installation):
+    (exclusion,) = (one for one in STATUS.get("/targets/shop")["exclusions"] if one["cause"] == _PUBLIC_CAUSE)
+    installation.garant(f"target withdraw-exclusion shop {exclusion['exclusion']} --by {_AUTHOR}")
 
 
 def _wait_for_state(installation, target, state):
@@ -194,10 +214,74 @@ def _check_downtime_until_removal(installation):
     assert budget["down_targets"] == []
 
 
-def _check_last_invoice(installation):
-    emails = installation.emails_to(contact_address("lang"))
-    *_, invoice = (email for email in emails if email.subject.startswith("Invoice"))
-    assert "CHF 15,000.00 is under review and will be settled separately" in invoice.pdf_text
+def _read_june(installation, account):
+    """The words of the portal's page and of the statement for June 2027."""
+    portal = installation.portal(account)
+    statement = portal.get("/statements/2027-06.pdf").raise_for_status()
+    return page_text(portal.open_page("/months/2027-06")), pdf_text(statement.content)
+
+
+def _check_secrets_are_kept(installation):
+    """No customer reads the author's name, and only Moser reads the cause of Moser's exclusion."""
+    for account in CUSTOMERS:
+        portal = installation.portal(account)
+        credits = portal.open_page("/credits").xpath(".//a[starts-with(@href, '/credits/')]/@href")
+        pages = [portal.get(path).raise_for_status().text for path in ("/", "/credits", *credits)]
+        emails = map(" ".join, installation.emails_to(contact_address(account)))
+        text = " ".join([*pages, *emails, *_read_june(installation, account)])
+        assert _AUTHOR not in text.lower(), account
+        assert (_PRIVATE_CAUSE in text) == (account == "moser"), account
+
+
+def _assert_exclusion_is_shown(installation, account, cause, excluded, cost):
+    for text in _read_june(installation, account):
+        outages = text.partition(" Outages ")[2].partition(" Excluded downtime ")[0]
+        assert re.search(r"22 Jun 2027, 00:00.* 23:00.* 23 h", outages), text
+        assert f"Excluded: {excluded}" in outages
+        assert f"Cause: {cause}" in text
+        assert "earns a credit of CHF {}. Without exclusions it would be CHF {}.".format(*cost) in text
+
+
+def _assert_outage_is_public(installation, is_excluded):
+    text = page_text(installation.public_page("/en/history/2027-06/"))
+    assert "shop was down for 23 hours" in text
+    assert ("Excluded from the SLA (10 hours)" in text) == (_PUBLIC_CAUSE in text) == is_excluded, text
+    assert _PRIVATE_CAUSE not in text
+    assert _AUTHOR not in text.lower()
+
+
+def _check_exclusion_for_moser(installation):
+    _assert_exclusion_is_shown(installation, "moser", _PRIVATE_CAUSE, "23 h", ("100.00", "250.00"))
+    _assert_outage_is_public(installation, is_excluded=False)
+    _check_secrets_are_kept(installation)
+
+
+def _check_exclusion_for_all(installation):
+    _assert_exclusion_is_shown(installation, "quadri", _PUBLIC_CAUSE, "10 h", ("600.00", "1,500.00"))
+    _assert_outage_is_public(installation, is_excluded=True)
+    _check_secrets_are_kept(installation)
+
+
+def _check_decline(installation):
+    page, emails = "/credits/quadri/uptime/2027-Q2", installation.emails_to(contact_address("quadri"))
+    note = f"We have declined CHF 1,500.00. Reason: {_DECLINE_REASON}"
+    assert note in page_text(installation.portal("quadri").open_page(page))
+    assert f"Declined ({_DECLINE_REASON})" in _read_june(installation, "quadri")[1]
+    (email,) = (email for email in emails if "our decision on your credit" in email.subject)
+    assert f"Declined: CHF 1,500.00 Reason: {_DECLINE_REASON}" in email.text
+    assert _AUTHOR in page_text(installation.console().open_page(page)).lower()
+    _check_secrets_are_kept(installation)
+
+
+def _check_invoices_of_august(installation):
+    """Lang's last invoice mentions the held credit, and Quadri's deducts nothing of the declined one."""
+    lang, quadri = (
+        [one for one in installation.emails_to(contact_address(account)) if one.subject.startswith("Invoice")]
+        for account in ("lang", "quadri")
+    )
+    assert "CHF 15,000.00 is under review and will be settled separately" in lang[-1].pdf_text
+    assert "Amount due CHF 6,486.00" in quadri[-1].pdf_text  # 6,000 and 8.1 % VAT
+    _check_decline(installation)
 
 
 STOPS = [
@@ -214,10 +298,16 @@ STOPS = [
         under_review=["yerly/2026-12"],
         check=_check_gap_of_the_year,
     ),
+    # The shop's customers get 5 % of a month's fee as goodwill: of 1,000, of 6,000 / 3 and of 24,000 / 12.
     Stop(
         "2027-01-20 09:00",
-        _claim_in_portal,
-        credits={"quadri/uptime/2026-Q4": "400.00 open"},
+        _claim_in_portal_and_give_goodwill,
+        credits={
+            "quadri/uptime/2026-Q4": "400.00 open",
+            "moser/goodwill/2027-01": "50.00 open",
+            "quadri/goodwill/2027-01": "100.00 open",
+            "yerly/goodwill/2027-01": "100.00 open",
+        },
         under_review=["yerly/2026-12"],
         check=_check_allowance_of_the_year,
     ),
@@ -229,11 +319,14 @@ STOPS = [
             "moser/uptime/2027-01": "100.00 deducted",
             "quadri/uptime/2026-Q4": "400.00 deducted",
             "yerly/uptime/2026": "2400.00 open",
+            "moser/goodwill/2027-01": "50.00 deducted",
+            "quadri/goodwill/2027-01": "100.00 deducted",
         },
         outdated=["yerly/2026-12"],
         check=_check_staff_know_of_correction,
     ),
-    Stop("2027-03-01 07:00", _commands("customer corrections send")),
+    # The same command gives no more goodwill.
+    Stop("2027-03-01 07:00", _commands("customer corrections send", _GIVE_GOODWILL)),
     # Together with January, a false alarm would give Moser that right again.
     Stop("2027-03-10 09:00", _raise_false_alarm, under_review=["moser/2027-03"]),
     Stop(
@@ -268,13 +361,53 @@ STOPS = [
         outdated=["moser/2027-05"],
         check=_check_downtime_until_removal,
     ),
+    # The shop was down for 23 hours, which are excluded for Moser alone. The removed target's 45 minutes
+    # still count, and leave 99.89 % of the 674 measured hours. That earns 10 % of the fee instead of 25 %.
+    # Quadri has 98.9 % of 2,184 hours, and earns 25 % of 6,000.
     Stop(
         "2027-07-01 07:00",
-        _commands(f"subscription cancel lang {CUSTOMERS['lang'].ends_on}", "customer corrections send"),
-        credits={"moser/uptime/2027-06": "100.00 deducted"},
+        _commands(
+            f"subscription cancel lang {CUSTOMERS['lang'].ends_on}",
+            "customer corrections send",
+            "target exclude shop --from 2027-06-21T22:00:00Z --until 2027-06-22T21:00:00Z "
+            f"--subscription moser --reason '{_PRIVATE_CAUSE}' --by {_AUTHOR}",
+        ),
+        credits={"moser/uptime/2027-06": "100.00 deducted", "quadri/uptime/2027-Q2": "1500.00 claimable"},
+        check=_check_exclusion_for_moser,
+    ),
+    # The first ten hours are excluded for all. The other 13 leave Quadri 99.4 % of 2,174 hours, and 10 %.
+    Stop(
+        "2027-07-02 09:00",
+        _commands(
+            "credit claim quadri/uptime/2027-Q2 --key call",
+            "target exclude shop --from 2027-06-21T22:00:00Z --until 2027-06-22T08:00:00Z "
+            f"--reason '{_PUBLIC_CAUSE}' --by {_AUTHOR}",
+        ),
+        credits={"quadri/uptime/2027-Q2": "600.00 open"},
+        outdated=["quadri/2027-06", "yerly/2027-06"],
+        check=_check_exclusion_for_all,
+    ),
+    Stop(
+        "2027-07-05 09:00",
+        _withdraw_exclusion_for_all,
+        credits={"quadri/uptime/2027-Q2": "1500.00 open"},
+        valid_again=["quadri/2027-06", "yerly/2027-06"],
+        check=_check_exclusion_for_moser,
+    ),
+    Stop(
+        "2027-07-08 09:00",
+        _commands(f"credit decline quadri/uptime/2027-Q2 --reason '{_DECLINE_REASON}' --by {_AUTHOR}"),
+        credits={"quadri/uptime/2027-Q2": "1500.00 declined"},
+        outdated=["quadri/2027-06"],
+        check=_check_decline,
     ),
     # The daily limit holds Lang's credit over the last invoice. The terms forfeit what is left at the end.
-    Stop("2027-08-01 07:00", credits={"lang/uptime/2027-07": "15000.00 held"}, check=_check_last_invoice),
+    Stop(
+        "2027-08-01 07:00",
+        _commands("customer corrections send"),
+        credits={"lang/uptime/2027-07": "15000.00 held"},
+        check=_check_invoices_of_august,
+    ),
     Stop("2027-09-01 07:00"),
     Stop(
         "2027-10-01 07:00",
@@ -314,6 +447,7 @@ STOPS = [
             "quadri/uptime/2027-Q4": "600.00 claimable",
             "yerly/uptime/2026": "2400.00 deducted",
             "yerly/uptime/2027": "2400.00 deducted",
+            "yerly/goodwill/2027-01": "100.00 deducted",
         },
     ),
 ]
