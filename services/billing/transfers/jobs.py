@@ -397,6 +397,7 @@ def _credit_line(
         subscription = find_subscription(connection, transfer.subscription)
         credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
         quoted = read_quoted_credits(connection, [transfer.credit], zone)[transfer.credit]
+        _, entries = read_credit(connection, transfer.credit)
         is_swiss = BRANDS.read(connection).country in ("", *SWISS)
     language = "en" if subscription is None else subscription.started.language
     locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"), is_swiss)
@@ -428,6 +429,7 @@ def _credit_line(
         written=transfer.written,
         unanswered=transfer.unanswered,
         revision=credit["revision"],
+        decisions=sum(one.is_undo or one.decline_reason is not None for one in entries),
         waiting_since=transfer.changed_at,
         price=None if subscription is None else subscription.price_on(service_date),
     )

@@ -23,7 +23,8 @@ from cli.audit.checks.deductions import compare_deductions
 from cli.audit.checks.verification import WHAT_TO_DO
 from garant.money import parse_amount
 from garant.time import HOUR, Instant
-from services.billing.invoices.settlements import settle_credit
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.settlements import list_undoable, settle_credit, undo_settlement
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
@@ -451,3 +452,16 @@ async def test_a_webhook_follows_declines_and_goodwill_without_learning_who_deci
     assert await last_amount() == "0.00"
     assert len({call.headers["webhook-id"] for call in webhook.received}) == len(webhook.received) == 7
     assert not any(b"anna" in call.body or b"staff-7" in call.body for call in webhook.received)
+
+
+async def test_an_amount_that_returns_with_an_undone_payout_has_a_new_webhook_id(billing, webhook):
+    billing.start()
+    billing.book(credit("50.00"))
+    await webhook.transfer(ACCEPTED)
+    billing.settle(CREDIT, "20.00")
+    await webhook.transfer(ACCEPTED)
+    (payout,) = list_undoable(billing.read(read_entries, "S-1"))
+    undo_settlement(billing.engine, CREDIT, payout.sequence, "anna", "The bank returned it", billing.clock)
+    await webhook.transfer(ACCEPTED)
+    assert webhook.amounts() == ["50.00", "30.00", "50.00"]
+    assert len({call.headers["webhook-id"] for call in webhook.received}) == 3

@@ -46,6 +46,9 @@ class CreditLine(Struct, frozen=True):
     price: Amount | None = None
     granted_text: str = ""
     """`text` with the figures of the last revision, which no later correction changes."""
+    decisions: int = 0
+    """How often a decline or an undone settlement has changed the credit. Unlike other changes, these can
+    bring back an earlier amount within one revision."""
 
 
 class PlacedCredit(Struct, frozen=True):

@@ -78,7 +78,8 @@ class WebhookConnector:
         body = json.dumps({"type": kind, "data": data}).encode()
         # A repeated call keeps its id, even if a correction has changed the text meanwhile.
         granted = json.dumps({"type": kind, "data": data | {"text": credit.granted_text or credit.text}})
-        id = sha256(b"%d %b" % (credit.revision, granted.encode())).hexdigest()[:40]
+        version = f"{credit.revision}.{credit.decisions}" if credit.decisions else credit.revision
+        id = sha256(f"{version} {granted}".encode()).hexdigest()[:40]
         headers = signed_headers(self._secret, f"msg_{id}", int(time.time()), body)
         try:
             response = requests.post(
