@@ -20,7 +20,7 @@ def split_credit_id(credit: str) -> tuple[str, str, str]:
     `SUBSCRIPTION/response/TICKET`. Ids from other systems may contain slashes."""
     subscription, cause, name = [*credit.rsplit("/", 2), "", ""][:3]
     before, found, ticket = credit.partition("/response/")
-    if found and not (cause in ("uptime", "outage", "price") and re.match(r"\d{4}(-|$)", name)):
+    if found and not re.match(r"(uptime|outage|price)/\d{4}(-|$)|goodwill/[0-9a-f]{12}$", f"{cause}/{name}"):
         return before, "response", ticket
     return subscription, cause, name
 

@@ -266,3 +266,12 @@ def test_neither_goodwill_nor_a_booking_reads_the_whole_ledger(it: Restorable, h
     it.book(credit("5.00", period="2025-12"))
     scans = {step for step in steps if step.startswith(("SCAN ledger_entries", "SCAN write_offs"))}
     assert scans == {"SCAN ledger_entries USING INDEX only_goodwill"}
+
+
+@pytest.mark.parametrize("id", ["a/b", "a/goodwill/b", "a/response", "a/response/b"])
+def test_a_subscription_with_another_systems_id_gets_its_goodwill(
+    it: Restorable, http: TestClient, id: str
+) -> None:
+    it.start(id)
+    given = give_one(http, subscriptions=[id])
+    assert [one.credit for one in it.read(read_entries, id)] == [given]
