@@ -134,6 +134,6 @@ def check_response(response: httpx.Response, route: dict[str, Any], schemas: dic
     content = route["responses"][str(response.status_code)].get("content", {})
     kind = response.headers.get("content-type", "").partition(";")[0]
     assert kind in content or not (content or response.content), (request, kind, content)
-    if kind == "application/json":
+    if kind == "application/json" and content:  # FastAPI names that type for an empty response too
         whole = {**content[kind]["schema"], "components": {"schemas": schemas}}
         jsonschema.validate(response.json(), whole, cls=jsonschema.Draft202012Validator)
