@@ -57,8 +57,6 @@ def decide_declines(
 
 
 def _decide(connection: Connection, balance: CreditBalance, decision: CreditDecision) -> None:
-    if balance.written_off:  # a forfeited part would become payable in place of the declined part
-        book_write_offs(connection, [(balance, -balance.written_off)], decision.at)
     book_decline(connection, balance, decision)
     end_increase_hold(connection, balance.credit)
     reverse_write_offs(connection, balance.subscription, decision.at)

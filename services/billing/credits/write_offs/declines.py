@@ -20,7 +20,7 @@ from garant.time import Instant, format_instant
 from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
-from services.billing.credits.write_offs.entries import IS_DECLINE, add_write_off
+from services.billing.credits.write_offs.entries import IS_DECLINE, REVERSED_NOTE, add_write_off
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events, write_offs
 from shared.calendar import day_start, local_date
@@ -40,9 +40,14 @@ def book_decline(
     sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
     of_credit = _entry.subscription == of.subscription, _entry.credit == of.credit
     booked, is_repeat = connection.execute(sums.where(*of_credit, IS_DECLINE)).one()
-    if not is_repeat:
-        amount = decision.amount + int(booked or 0)
-        add_write_off(connection, of, amount, decision.at, key, decision.reason, decision.author or None)
+    if is_repeat:
+        return
+    others = select(func.sum(_entry.amount)).join(write_offs).where(*of_credit, ~IS_DECLINE)
+    if decision.author and (forfeited := -int(connection.scalar(others) or 0)):
+        # A forfeited part would become payable in place of the declined part, so a decision includes it.
+        add_write_off(connection, of, -forfeited, decision.at, f"write-off/{uuid4()}", REVERSED_NOTE, None)
+    amount = decision.amount + int(booked or 0)
+    add_write_off(connection, of, amount, decision.at, key, decision.reason, decision.author or None)
 
 
 def find_replacements(connection: Connection, credits: Sequence[Credit], now: Instant) -> set[str]:

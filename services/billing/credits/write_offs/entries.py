@@ -18,6 +18,7 @@ from services.billing.credits.write_offs.amounts import WriteOff
 from services.billing.tables import ledger_entries, write_offs
 
 IS_DECLINE = ledger_entries.c.settlement_key.startswith(f"write-off/{DECLINE}/")
+REVERSED_NOTE = "write-off reversed"
 OLD_NOTE = "forfeited at the end of the subscription"
 """The `note` of write-offs up to release 0.4.0, which also wrote off what the vendor had delayed."""
 
@@ -29,7 +30,7 @@ def book_write_offs(
     the subscription."""
     note = "declined: never promised" if declined_by else "forfeited: no invoice could have deducted it"
     for balance, amount in changes:
-        text = note if amount > 0 else "write-off reversed"
+        text = note if amount > 0 else REVERSED_NOTE
         add_write_off(connection, balance, amount, now, f"write-off/{uuid4()}", text, declined_by)
 
 

@@ -92,7 +92,8 @@ def _read_due_times(
             at = min(at, day_start(min(dates[1], last_close), zone))
         elif credit_day(credit.period, zone):
             at = min(at, parse_instant(figures.get("ends_at") or figures.get("late_until") or credit.period))
-        if credit.needs_claim and credit.credit in asked_on:
+        was_declined = credit.declined_revision  # the customer could not claim it meanwhile
+        if credit.needs_claim and credit.credit in asked_on and not was_declined:
             waited = asked_on[credit.credit] - local_date(credit.booked_at, zone)
             at = max(at, day_start(local_date(at, zone) + waited, zone))
         yield credit.credit, at
