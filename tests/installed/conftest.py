@@ -1,4 +1,4 @@
-"""Garant's sources and its wheel, built once."""
+"""Garant's sources and its wheels, built once."""
 
 from pathlib import Path
 
@@ -15,3 +15,9 @@ def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def wheel(sources: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_wheel(sources, tmp_path_factory.mktemp("dist"))
+
+
+@pytest.fixture(scope="session")
+def client_wheel(sources: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The wheel of `garant-client`, which has the package `garant` alone."""
+    return build_wheel(sources / "deploy" / "client", tmp_path_factory.mktemp("client-dist"))
