@@ -484,6 +484,17 @@ credit_reviews = Table(
 """The credit revisions that a person must review, and why. Only a credit's last revision counts. A row is
 deleted when its reason no longer applies."""
 
+earlier_reviews = Table(
+    "earlier_reviews",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("entry", ForeignKey("ledger_entries.sequence"), nullable=False, index=True),
+    Column("reason", String(20)),
+    Column("until", _INSTANT, nullable=False),
+)
+"""What `credit_reviews` said of an entry before each change, so that a past day's holds can be read. `reason`
+is NULL where the entry needed no review."""
+
 unconfirmed_credits = Table(
     "unconfirmed_credits",
     metadata,
@@ -637,6 +648,9 @@ unconfirmed_restores = Table(
     "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True)
 )
 """When billing found by itself that documents may be lost, until a person says which number was the last."""
+
+restores = Table("restores", metadata, Column("restored_at", _INSTANT, primary_key=True))
+"""When the database was restored. What was booked before may differ since."""
 
 
 email_switches = Table(
