@@ -45,6 +45,8 @@ JOURNALLED: tuple[type[Any], ...] = (
 """The events a journal entry may hold."""
 
 _SCHEMA = "#/components/schemas/"
+_NULL = {"type": "null"}
+_JSON_TYPES = ["array", "boolean", "integer", "null", "number", "object", "string"]
 _SPREAD = {
     Spread.TARGETS: "one partition holds all of a target's records (GARANT_KAFKA_TARGET_PARTITIONS)",
     Spread.ACCOUNTS: "one partition holds all of an account's records (GARANT_KAFKA_ACCOUNT_PARTITIONS)",
@@ -258,6 +260,57 @@ def _schemas() -> dict[str, Any]:
         "description": "The event as it was published. An invalid one is rejected at its offset.",
         "oneOf": events,
     }
+    return {name: _for_generators(schema, name, found) for name, schema in found.items()}
+
+
+def _for_generators(schema: dict[str, Any], name: str, named: dict[str, Any]) -> dict[str, Any]:
+    """Returns a schema that accepts the same values, in a form from which Modelina generates working Go and
+    Java. `name` is the title for an enum here, and `named` holds the schemas that `$ref` leads to."""
+    found = dict(schema)
+    if found.get("default") in ([], {}):
+        del found["default"]  # Java would get `String[] contains = ;`
+    choices = found.get("anyOf", found.get("oneOf", []))
+    if len(choices) == 2 and _NULL in choices:
+        (value,) = (choice for choice in choices if choice != _NULL)
+        if "enum" in value:  # Go cannot have null in an enum, so this becomes a string
+            return found | {"type": ["string", "null"]}
+        if "$ref" in value:
+            value = named[value["$ref"].removeprefix(_SCHEMA)]
+        if isinstance(value.get("type"), str):
+            found.pop("anyOf")
+            return _for_generators(value, name, named) | found | {"type": [value["type"], "null"]}
+    if choices:  # Go's unions silently lose the fields that their members share, so this becomes any value
+        return found | {"type": _JSON_TYPES}
+    if found.get("default") is True:  # Go would read a missing field as false, so this becomes a pointer
+        return found | {"type": ["boolean", "null"], "anyOf": [{"type": "boolean"}]}
+    if len(found.get("enum", [])) == 1:
+        found["const"] = found.pop("enum")[0]
+        found["type"] = "string"
+    elif "enum" in found:
+        found["title"] = name
+    if found.get("type") == "integer" and not found.get("default"):  # `Long form = 3` would not compile
+        found["format"] = "int64"  # a month's milliseconds overflow Java's int
+    for inner in ("items", "additionalProperties"):
+        if isinstance(found.get(inner), dict):
+            found[inner] = _for_generators(found[inner], name, named)
+    if "properties" in found:
+        found |= _fields_for_generators(found, named)
+    return found
+
+
+def _fields_for_generators(schema: dict[str, Any], named: dict[str, Any]) -> dict[str, Any]:
+    """Returns the keywords that describe an object's fields and say which of them are required."""
+    fields = {
+        field: _for_generators(value, schema["title"] + field.title().replace("_", ""), named)
+        for field, value in schema["properties"].items()
+    }
+    required = schema.get("required", [])
+    nullable = [field for field in required if _NULL in schema["properties"][field].get("anyOf", [])]
+    found = {"properties": fields, "required": [field for field in required if field not in nullable]}
+    if nullable:
+        # Go gets pointers only for optional fields, and would read `"met": null` as false. Generators skip a
+        # double negation, and validators obey it.
+        found["not"] = {"description": "Required too, but may be null.", "not": {"required": nullable}}
     return found
 
 

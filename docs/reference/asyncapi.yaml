@@ -2186,6 +2186,7 @@ components:
           minimum: 0
           maximum: 10
           default: 0
+          format: int64
       required:
       - name
     Allowances:
@@ -2193,31 +2194,35 @@ components:
       type: object
       properties:
         down:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         serious:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         moderate:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         limited:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
-      required:
-      - down
-      - serious
-      - moderate
-      - limited
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+      required: []
       additionalProperties: false
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - down
+          - serious
+          - moderate
+          - limited
     AllowancesV1:
       title: AllowancesV1
       type: object
@@ -2268,23 +2273,24 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - blocks
+          const: blocks
+          type: string
         minutes:
           type: integer
           minimum: 1
           maximum: 100000
+          format: int64
         percent_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         hours_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         beyond_allowance:
           type: boolean
@@ -2305,17 +2311,18 @@ components:
           - outage
           - period
           - term
+          title: CapPer
         percent_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         hours_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
       required:
       - per
@@ -2347,23 +2354,23 @@ components:
           maxLength: 200
           minLength: 1
         path:
-          anyOf:
-          - type: string
-            maxLength: 2000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 2000
           default: null
         host:
-          anyOf:
-          - type: string
-            maxLength: 253
-            minLength: 1
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 253
+          minLength: 1
           default: null
         status:
-          anyOf:
-          - type: string
-            maxLength: 1000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 1000
           default: null
         contains:
           type: array
@@ -2371,51 +2378,49 @@ components:
             type: string
             maxLength: 1000
           maxItems: 10
-          default: []
         not_contains:
           type: array
           items:
             type: string
             maxLength: 1000
           maxItems: 10
-          default: []
         follow_redirects:
-          anyOf:
-          - type: boolean
-          - type: 'null'
+          type:
+          - boolean
+          - 'null'
           default: null
         headers:
           type: array
           items:
             $ref: '#/components/schemas/PlainHeader'
           maxItems: 20
-          default: []
         ca_pem:
-          anyOf:
-          - type: string
-            maxLength: 20000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 20000
           default: null
         certificate_days:
-          anyOf:
-          - type: integer
-            minimum: 0
-            maximum: 3650
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          minimum: 0
+          maximum: 3650
+          format: int64
           default: null
         timeout_s:
-          anyOf:
-          - type: number
-            minimum: 0.05
-            maximum: 60
-          - type: 'null'
+          type:
+          - number
+          - 'null'
+          minimum: 0.05
+          maximum: 60
           default: null
         query:
-          anyOf:
-          - type: string
-            maxLength: 10000
-            minLength: 1
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 10000
+          minLength: 1
           default: null
       required:
       - check
@@ -2438,22 +2443,28 @@ components:
           - down
           - unknown
           - up
+          title: CheckOutcomeOutcome
         rtt_us:
-          anyOf:
-          - type: integer
-            maximum: 86400000000
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          maximum: 86400000000
+          format: int64
         error:
-          anyOf:
-          - type: string
-            maxLength: 200
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 200
       required:
       - target
       - check
       - outcome
-      - rtt_us
-      - error
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - rtt_us
+          - error
     Claim:
       title: Claim
       description: Requires the customer to claim each credit. The claim is due `within_days` after the last date
@@ -2461,14 +2472,19 @@ components:
       type: object
       properties:
         within_days:
-          anyOf:
-          - type: integer
-            minimum: 0
-            maximum: 3660
-          - type: 'null'
-      required:
-      - within_days
+          type:
+          - integer
+          - 'null'
+          minimum: 0
+          maximum: 3660
+          format: int64
+      required: []
       additionalProperties: false
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - within_days
     Clause:
       title: Clause
       description: A section of the SLA page that the vendor wrote, such as its exclusions. It does not affect any
@@ -2491,8 +2507,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ClockAdvanced
+          const: ClockAdvanced
+          type: string
       required:
       - type
     CreditAdjusted:
@@ -2502,8 +2518,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - CreditAdjusted
+          const: CreditAdjusted
+          type: string
         account:
           type: string
           maxLength: 200
@@ -2520,11 +2536,13 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         cause:
           enum:
           - outage
           - response
           - uptime
+          title: CreditAdjustedCause
         period:
           type: string
           maxLength: 200
@@ -2573,8 +2591,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - CreditApproved
+          const: CreditApproved
+          type: string
         account:
           type: string
           maxLength: 200
@@ -2591,6 +2609,7 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         amount:
           type: string
           pattern: ^-?\d+\.\d{2}$
@@ -2609,14 +2628,45 @@ components:
           - outage
           - response
           - uptime
+          title: CreditApprovedCause
         period:
           type: string
           maxLength: 200
           minLength: 1
         decision:
-          anyOf:
-          - $ref: '#/components/schemas/CreditDecision'
-          - type: 'null'
+          title: CreditDecision
+          description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
+            `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount`
+            is the part of the credit that the decision covers from now on, so it is 0 if the decision was taken
+            back. A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
+          type:
+          - object
+          - 'null'
+          properties:
+            kind:
+              type: string
+              maxLength: 200
+              minLength: 1
+            amount:
+              type: string
+              pattern: ^-?\d+\.\d{2}$
+              description: money, two decimals
+            reason:
+              type: string
+              maxLength: 1000
+            author:
+              type: string
+              maxLength: 1000
+            at:
+              type: string
+              format: date-time
+              pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          required:
+          - kind
+          - amount
+          - reason
+          - author
+          - at
           default: null
       required:
       - type
@@ -2667,8 +2717,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - CreditGranted
+          const: CreditGranted
+          type: string
         account:
           type: string
           maxLength: 200
@@ -2685,11 +2735,13 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         cause:
           enum:
           - outage
           - response
           - uptime
+          title: CreditGrantedCause
         period:
           type: string
           maxLength: 200
@@ -2737,8 +2789,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - CreditSettled
+          const: CreditSettled
+          type: string
         account:
           type: string
           maxLength: 200
@@ -2772,16 +2824,49 @@ components:
             - void
           - type: 'null'
           default: null
+          type:
+          - string
+          - 'null'
         settlement:
-          anyOf:
-          - type: string
-            maxLength: 600
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 600
           default: null
         decision:
-          anyOf:
-          - $ref: '#/components/schemas/CreditDecision'
-          - type: 'null'
+          title: CreditDecision
+          description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
+            `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount`
+            is the part of the credit that the decision covers from now on, so it is 0 if the decision was taken
+            back. A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
+          type:
+          - object
+          - 'null'
+          properties:
+            kind:
+              type: string
+              maxLength: 200
+              minLength: 1
+            amount:
+              type: string
+              pattern: ^-?\d+\.\d{2}$
+              description: money, two decimals
+            reason:
+              type: string
+              maxLength: 1000
+            author:
+              type: string
+              maxLength: 1000
+            at:
+              type: string
+              format: date-time
+              pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+          required:
+          - kind
+          - amount
+          - reason
+          - author
+          - at
           default: null
       required:
       - type
@@ -2803,22 +2888,41 @@ components:
           - price
           - twelfth
           default: days
+          title: CreditTermsFee
         claim:
-          anyOf:
-          - $ref: '#/components/schemas/Claim'
-          - type: 'null'
+          title: Claim
+          description: Requires the customer to claim each credit. The claim is due `within_days` after the last
+            date of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
+          type:
+          - object
+          - 'null'
+          properties:
+            within_days:
+              type:
+              - integer
+              - 'null'
+              minimum: 0
+              maximum: 3660
+              format: int64
+          required: []
+          additionalProperties: false
+          not:
+            description: Required too, but may be null.
+            not:
+              required:
+              - within_days
           default: null
         at_end:
           enum:
           - forfeited
           - owed
           default: owed
+          title: CreditTermsAtEnd
         caps:
           type: array
           items:
             $ref: '#/components/schemas/Cap'
           maxItems: 4
-          default: []
         minimum:
           type: string
           format: decimal
@@ -2834,16 +2938,36 @@ components:
           - days
           - twelfth
           default: days
+          title: CreditTermsV2Fee
         claim:
-          anyOf:
-          - $ref: '#/components/schemas/Claim'
-          - type: 'null'
+          title: Claim
+          description: Requires the customer to claim each credit. The claim is due `within_days` after the last
+            date of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
+          type:
+          - object
+          - 'null'
+          properties:
+            within_days:
+              type:
+              - integer
+              - 'null'
+              minimum: 0
+              maximum: 3660
+              format: int64
+          required: []
+          additionalProperties: false
+          not:
+            description: Required too, but may be null.
+            not:
+              required:
+              - within_days
           default: null
         at_end:
           enum:
           - forfeited
           - owed
           default: owed
+          title: CreditTermsV2AtEnd
       required: []
       additionalProperties: false
     DeadlineLifted:
@@ -2853,8 +2977,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - DeadlineLifted
+          const: DeadlineLifted
+          type: string
         account:
           type: string
           maxLength: 200
@@ -2871,10 +2995,12 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         deadline:
           enum:
           - resolution
           - response
+          title: DeadlineLiftedDeadline
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
@@ -2893,8 +3019,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - DowntimeCorrected
+          const: DowntimeCorrected
+          type: string
         target:
           type: string
           maxLength: 200
@@ -2912,6 +3038,7 @@ components:
           - down
           - unmeasured
           - up
+          title: DowntimeCorrectedState
         reason:
           type: string
           maxLength: 1000
@@ -2926,9 +3053,26 @@ components:
           type: boolean
           default: false
         batch:
-          anyOf:
-          - $ref: '#/components/schemas/ImportBatch'
-          - type: 'null'
+          title: ImportBatch
+          description: Marks a correction or a request count as part of the batch `id`, which has `size` different
+            events. The events of a batch take effect together once all have arrived. An incomplete batch takes
+            effect about five minutes after its latest event arrived.
+          type:
+          - object
+          - 'null'
+          properties:
+            id:
+              type: string
+              maxLength: 200
+              minLength: 1
+            size:
+              type: integer
+              minimum: 1
+              maximum: 2147483647
+              format: int64
+          required:
+          - id
+          - size
           default: null
       required:
       - type
@@ -2948,8 +3092,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - DowntimeExcluded
+          const: DowntimeExcluded
+          type: string
         exclusion:
           type: string
           maxLength: 200
@@ -2977,15 +3121,15 @@ components:
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
         subscriptions:
-          anyOf:
-          - type: array
-            items:
-              type: string
-              maxLength: 200
-              minLength: 1
-            maxItems: 10000
-            minItems: 1
-          - type: 'null'
+          type:
+          - array
+          - 'null'
+          items:
+            type: string
+            maxLength: 200
+            minLength: 1
+          maxItems: 10000
+          minItems: 1
           default: null
       required:
       - type
@@ -3003,31 +3147,35 @@ components:
       type: object
       properties:
         down:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         serious:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         moderate:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
         limited:
-          anyOf:
-          - type: string
-            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
-          - type: 'null'
-      required:
-      - down
-      - serious
-      - moderate
-      - limited
+          type:
+          - string
+          - 'null'
+          pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+      required: []
       additionalProperties: false
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - down
+          - serious
+          - moderate
+          - limited
     EventRejected:
       title: EventRejected
       description: The SLA service rejected an event because it was invalid or contradicted the earlier history.
@@ -3035,21 +3183,53 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - EventRejected
+          const: EventRejected
+          type: string
         reason:
           type: string
         source:
-          anyOf:
-          - $ref: '#/components/schemas/Source'
-          - type: 'null'
+          title: Source
+          description: The position of the Kafka record that a journal entry was copied from. `repair` is 0 for
+            an ordinary entry. If `garant journal repair` added the entry later, `repair` is the number of that
+            repair in the journal partition.
+          type:
+          - object
+          - 'null'
+          properties:
+            topic:
+              type: string
+              maxLength: 249
+            partition:
+              type: integer
+              minimum: 0
+              maximum: 2147483647
+              format: int64
+            offset:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            repair:
+              type: integer
+              minimum: 0
+              maximum: 2147483647
+              default: 0
+              format: int64
+          required:
+          - topic
+          - partition
+          - offset
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
       - type
       - reason
-      - source
       - journal
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - source
     Evidence:
       title: Evidence
       description: 'One probe result that led to a state change: the check, the location that ran it, and the error,
@@ -3065,14 +3245,18 @@ components:
           maxLength: 200
           minLength: 1
         error:
-          anyOf:
-          - type: string
-            maxLength: 200
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 200
       required:
       - check
       - location
-      - error
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - error
     Exact:
       title: Exact
       description: 'A credit rule: the customer gets the fee for the exact length of the downtime, multiplied by
@@ -3081,8 +3265,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - exact
+          const: exact
+          type: string
         times:
           type: string
           format: decimal
@@ -3095,8 +3279,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - exact
+          const: exact
+          type: string
       required:
       - rule
     ExclusionWithdrawn:
@@ -3105,8 +3289,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ExclusionWithdrawn
+          const: ExclusionWithdrawn
+          type: string
         exclusion:
           type: string
           maxLength: 200
@@ -3133,8 +3317,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - FirstResponseSent
+          const: FirstResponseSent
+          type: string
         account:
           type: string
           maxLength: 200
@@ -3247,6 +3431,7 @@ components:
           type: integer
           minimum: 1
           maximum: 2147483647
+          format: int64
       required:
       - id
       - size
@@ -3260,9 +3445,37 @@ components:
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
         source:
-          anyOf:
-          - $ref: '#/components/schemas/Source'
-          - type: 'null'
+          title: Source
+          description: The position of the Kafka record that a journal entry was copied from. `repair` is 0 for
+            an ordinary entry. If `garant journal repair` added the entry later, `repair` is the number of that
+            repair in the journal partition.
+          type:
+          - object
+          - 'null'
+          properties:
+            topic:
+              type: string
+              maxLength: 249
+            partition:
+              type: integer
+              minimum: 0
+              maximum: 2147483647
+              format: int64
+            offset:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            repair:
+              type: integer
+              minimum: 0
+              maximum: 2147483647
+              default: 0
+              format: int64
+          required:
+          - topic
+          - partition
+          - offset
         event:
           description: The event as it was published. An invalid one is rejected at its offset.
           oneOf:
@@ -3292,10 +3505,22 @@ components:
           - $ref: '#/components/schemas/TermsPublishedV2'
           - $ref: '#/components/schemas/TermsPublishedV3'
           - $ref: '#/components/schemas/ClockAdvanced'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
       required:
       - recorded_at
-      - source
       - event
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - source
     JournalPosition:
       title: JournalPosition
       description: The journal entry that caused an event, and the event's index among all events that this entry
@@ -3307,14 +3532,17 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         offset:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         index:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         digest:
           type: string
           maxLength: 64
@@ -3331,28 +3559,47 @@ components:
       type: object
       properties:
         percent_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         hours_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         every_minutes:
-          anyOf:
-          - type: integer
-            minimum: 1
-            maximum: 100000
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          minimum: 1
+          maximum: 100000
+          format: int64
           default: null
         after:
-          anyOf:
-          - $ref: '#/components/schemas/RepeatedMisses'
-          - type: 'null'
+          title: RepeatedMisses
+          description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+            deadlines were missed within `days` calendar days.'
+          type:
+          - object
+          - 'null'
+          properties:
+            missed:
+              type: integer
+              minimum: 1
+              maximum: 1000
+              format: int64
+            days:
+              type: integer
+              minimum: 1
+              maximum: 3660
+              format: int64
+          required:
+          - missed
+          - days
+          additionalProperties: false
           default: null
       required: []
       additionalProperties: false
@@ -3368,8 +3615,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - LocationConfigured
+          const: LocationConfigured
+          type: string
         location:
           type: string
           maxLength: 200
@@ -3386,20 +3633,21 @@ components:
           type: string
           maxLength: 1000
         monitor:
-          anyOf:
-          - type: string
-            maxLength: 200
-            minLength: 1
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
           default: null
         trusted:
           type: boolean
           default: false
         silent_after_s:
-          anyOf:
-          - type: integer
-            minimum: 1
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          minimum: 1
+          format: int64
           default: null
         names:
           type: object
@@ -3410,7 +3658,6 @@ components:
             type: string
             maxLength: 200
             minLength: 1
-          default: {}
         cleared:
           type: object
           propertyNames:
@@ -3420,19 +3667,18 @@ components:
             type: string
             format: date-time
             pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          default: {}
         dismissed:
           type: array
           items:
             type: string
             maxLength: 200
             minLength: 1
-          default: []
         repeats_every_s:
-          anyOf:
-          - type: integer
-            minimum: 1
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          minimum: 1
+          format: int64
           default: null
       required:
       - type
@@ -3448,44 +3694,43 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - LocationHeard
+          const: LocationHeard
+          type: string
         location:
           type: string
           maxLength: 200
           minLength: 1
         at:
-          anyOf:
-          - type: string
-            format: date-time
-            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           default: null
         reported_at:
-          anyOf:
-          - type: string
-            format: date-time
-            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           default: null
         problem:
-          anyOf:
-          - type: string
-            maxLength: 1000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 1000
           default: null
         problem_at:
-          anyOf:
-          - type: string
-            format: date-time
-            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           default: null
         conditions:
           type: array
           items:
             $ref: '#/components/schemas/AgentCondition'
-          default: []
       required:
       - type
       - location
@@ -3499,18 +3744,113 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         counts_as_up:
           type: boolean
           default: false
         limit:
-          anyOf:
-          - $ref: '#/components/schemas/MaintenanceLimit'
-          - type: 'null'
+          title: MaintenanceLimit
+          description: At most `hours` of downtime can be excluded as maintenance in each calendar week, month,
+            quarter or year.
+          type:
+          - object
+          - 'null'
+          properties:
+            hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            per:
+              enum:
+              - month
+              - quarter
+              - week
+              - year
+              title: MaintenanceLimitPer
+          required:
+          - hours
+          - per
+          additionalProperties: false
           default: null
         windows:
-          anyOf:
-          - $ref: '#/components/schemas/Week'
-          - type: 'null'
+          title: Week
+          type:
+          - object
+          - 'null'
+          properties:
+            mon:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            tue:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            wed:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            thu:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            fri:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            sat:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+            sun:
+              type: array
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items:
+                  type: string
+                  pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+              maxItems: 24
+          required: []
+          additionalProperties: false
           default: null
       required:
       - excluded
@@ -3521,8 +3861,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - MaintenanceAnnounced
+          const: MaintenanceAnnounced
+          type: string
         target:
           type: string
           maxLength: 200
@@ -3555,8 +3895,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - MaintenanceCancelled
+          const: MaintenanceCancelled
+          type: string
         target:
           type: string
           maxLength: 200
@@ -3584,12 +3924,14 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         per:
           enum:
           - month
           - quarter
           - week
           - year
+          title: MaintenanceLimitPer
       required:
       - hours
       - per
@@ -3602,11 +3944,13 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         per:
           enum:
           - month
           - quarter
           - year
+          title: MaintenanceLimitV2Per
       required:
       - hours
       - per
@@ -3621,6 +3965,7 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
       required:
       - excluded
       - notice_hours
@@ -3634,13 +3979,31 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         counts_as_up:
           type: boolean
           default: false
         limit:
-          anyOf:
-          - $ref: '#/components/schemas/MaintenanceLimitV2'
-          - type: 'null'
+          title: MaintenanceLimitV2
+          type:
+          - object
+          - 'null'
+          properties:
+            hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            per:
+              enum:
+              - month
+              - quarter
+              - year
+              title: MaintenanceLimitV2Per
+          required:
+          - hours
+          - per
+          additionalProperties: false
           default: null
       required:
       - excluded
@@ -3654,8 +4017,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - MonitorReported
+          const: MonitorReported
+          type: string
         location:
           type: string
           maxLength: 200
@@ -3675,11 +4038,11 @@ components:
           maxItems: 50
           minItems: 1
         repeated_at:
-          anyOf:
-          - type: string
-            format: date-time
-            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           default: null
       required:
       - type
@@ -3692,8 +4055,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - MonthClosed
+          const: MonthClosed
+          type: string
         account:
           type: string
           maxLength: 200
@@ -3710,31 +4073,36 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         window_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         excluded_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         unmeasured_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         down_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         uptime_percent:
-          anyOf:
-          - type: string
-            maxLength: 10
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 10
         met:
-          anyOf:
-          - type: boolean
-          - type: 'null'
+          type:
+          - boolean
+          - 'null'
         terms:
           type: string
           maxLength: 200
@@ -3742,17 +4110,105 @@ components:
         journal:
           $ref: '#/components/schemas/JournalPosition'
         quarter:
-          anyOf:
-          - $ref: '#/components/schemas/QuarterFigures'
-          - type: 'null'
+          title: QuarterFigures
+          description: The uptime figures of a whole calendar quarter or year, for terms that promise uptime by
+            quarter or by year.
+          type:
+          - object
+          - 'null'
+          properties:
+            window_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            excluded_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            unmeasured_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            down_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            uptime_percent:
+              type:
+              - string
+              - 'null'
+              maxLength: 10
+            met:
+              type:
+              - boolean
+              - 'null'
+          required:
+          - window_ms
+          - excluded_ms
+          - unmeasured_ms
+          - down_ms
+          not:
+            description: Required too, but may be null.
+            not:
+              required:
+              - uptime_percent
+              - met
           default: null
         may_terminate:
           type: boolean
           default: false
         year:
-          anyOf:
-          - $ref: '#/components/schemas/QuarterFigures'
-          - type: 'null'
+          title: QuarterFigures
+          description: The uptime figures of a whole calendar quarter or year, for terms that promise uptime by
+            quarter or by year.
+          type:
+          - object
+          - 'null'
+          properties:
+            window_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            excluded_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            unmeasured_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            down_ms:
+              type: integer
+              minimum: 0
+              maximum: 9223372036854775807
+              format: int64
+            uptime_percent:
+              type:
+              - string
+              - 'null'
+              maxLength: 10
+            met:
+              type:
+              - boolean
+              - 'null'
+          required:
+          - window_ms
+          - excluded_ms
+          - unmeasured_ms
+          - down_ms
+          not:
+            description: Required too, but may be null.
+            not:
+              required:
+              - uptime_percent
+              - met
           default: null
       required:
       - type
@@ -3764,10 +4220,14 @@ components:
       - excluded_ms
       - unmeasured_ms
       - down_ms
-      - uptime_percent
-      - met
       - terms
       - journal
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - uptime_percent
+          - met
     OutOfHours:
       title: OutOfHours
       description: The times allowed for the first response to a ticket that is received outside support hours.
@@ -3789,15 +4249,25 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         credit:
           anyOf:
           - $ref: '#/components/schemas/StartedDay'
           - $ref: '#/components/schemas/Exact'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
         longer_than_minutes:
           type: integer
           minimum: 0
           maximum: 100000
           default: 0
+          format: int64
       required:
       - longer_than_hours
       - credit
@@ -3810,10 +4280,19 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         credit:
           anyOf:
           - $ref: '#/components/schemas/StartedDayV1'
           - $ref: '#/components/schemas/ExactV1'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
       required:
       - longer_than_hours
       - credit
@@ -3825,10 +4304,19 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         credit:
           anyOf:
           - $ref: '#/components/schemas/StartedDay'
           - $ref: '#/components/schemas/Exact'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
       required:
       - longer_than_hours
       - credit
@@ -3840,23 +4328,24 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - per-day
+          const: per-day
+          type: string
         longer_than_minutes:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         hours_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         percent_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         even_if_met:
           type: boolean
@@ -3870,12 +4359,13 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - per-day
+          const: per-day
+          type: string
         longer_than_minutes:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         hours_of_fee:
           type: string
           format: decimal
@@ -3906,21 +4396,305 @@ components:
       type: object
       properties:
         uptime:
-          anyOf:
-          - $ref: '#/components/schemas/UptimeTerms'
-          - type: 'null'
+          title: UptimeTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            target_percent:
+              type: string
+              format: decimal
+            close_after_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            bridge_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            maintenance:
+              $ref: '#/components/schemas/Maintenance'
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              - $ref: '#/components/schemas/Tiers'
+              - $ref: '#/components/schemas/PerDay'
+              - $ref: '#/components/schemas/Blocks'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            period:
+              enum:
+              - month
+              - quarter
+              - year
+              default: month
+              title: UptimeTermsPeriod
+            min_outage_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            step_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            termination:
+              type: array
+              items:
+                $ref: '#/components/schemas/Termination'
+              maxItems: 10
+            measure:
+              enum:
+              - requests
+              - time
+              default: time
+              title: UptimeTermsMeasure
+            whole_period:
+              type: boolean
+              default: false
+            share_of:
+              enum:
+              - month
+              - period
+              default: period
+              title: UptimeTermsShareOf
+          required:
+          - target_percent
+          - close_after_hours
+          - bridge_hours
+          - maintenance
+          - credit
+          additionalProperties: false
         outage:
-          anyOf:
-          - $ref: '#/components/schemas/OutageTerms'
-          - type: 'null'
+          title: OutageTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            longer_than_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            longer_than_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+          required:
+          - longer_than_hours
+          - credit
+          additionalProperties: false
         support:
-          anyOf:
-          - $ref: '#/components/schemas/SupportTerms'
-          - type: 'null'
+          title: SupportTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            week:
+              $ref: '#/components/schemas/Week'
+            business_day_minutes:
+              type: integer
+              minimum: 1
+              maximum: 1440
+              format: int64
+            holidays:
+              type: array
+              items:
+                anyOf:
+                - type: string
+                  format: date
+                - $ref: '#/components/schemas/HolidayHours'
+                type:
+                - array
+                - boolean
+                - integer
+                - 'null'
+                - number
+                - object
+                - string
+              maxItems: 1000
+            at_risk_percent:
+              type: integer
+              minimum: 1
+              maximum: 100
+              format: int64
+            news_grace_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            first_response:
+              $ref: '#/components/schemas/FirstResponseTerms'
+            zone:
+              type:
+              - string
+              - 'null'
+              maxLength: 100
+              default: null
+            always_open:
+              type: array
+              items:
+                enum:
+                - down
+                - limited
+                - moderate
+                - serious
+                title: SupportTermsAlwaysOpen
+              maxItems: 4
+            late_credit:
+              title: LateCredit
+              description: The credit for a missed first response, as a share of the month's fee. By default it
+                is paid once for each miss. With `every_minutes`, it is paid for each full interval of that length
+                by which the response is late. With `after`, it is paid only after repeated misses.
+              type:
+              - object
+              - 'null'
+              properties:
+                percent_of_fee:
+                  type:
+                  - string
+                  - 'null'
+                  format: decimal
+                  default: null
+                hours_of_fee:
+                  type:
+                  - string
+                  - 'null'
+                  format: decimal
+                  default: null
+                every_minutes:
+                  type:
+                  - integer
+                  - 'null'
+                  minimum: 1
+                  maximum: 100000
+                  format: int64
+                  default: null
+                after:
+                  title: RepeatedMisses
+                  description: 'A condition on the credit for late responses: the credit is paid only if `missed`
+                    first-response deadlines were missed within `days` calendar days.'
+                  type:
+                  - object
+                  - 'null'
+                  properties:
+                    missed:
+                      type: integer
+                      minimum: 1
+                      maximum: 1000
+                      format: int64
+                    days:
+                      type: integer
+                      minimum: 1
+                      maximum: 3660
+                      format: int64
+                  required:
+                  - missed
+                  - days
+                  additionalProperties: false
+                  default: null
+              required: []
+              additionalProperties: false
+              default: null
+            resolution:
+              title: FirstResponseTerms
+              description: The time allowed for a ticket's first response, by deployment and severity. The same
+                class holds the times allowed for a resolution.
+              type:
+              - object
+              - 'null'
+              properties:
+                cloud:
+                  $ref: '#/components/schemas/Allowances'
+                on-premises:
+                  $ref: '#/components/schemas/Allowances'
+              required:
+              - cloud
+              - on-premises
+              additionalProperties: false
+              default: null
+            out_of_hours:
+              title: OutOfHours
+              description: The times allowed for the first response to a ticket that is received outside support
+                hours.
+              type:
+              - object
+              - 'null'
+              properties:
+                cloud:
+                  $ref: '#/components/schemas/ElapsedAllowances'
+                on-premises:
+                  $ref: '#/components/schemas/ElapsedAllowances'
+              required:
+              - cloud
+              - on-premises
+              additionalProperties: false
+              default: null
+          required:
+          - week
+          - business_day_minutes
+          - holidays
+          - at_risk_percent
+          - news_grace_minutes
+          - first_response
+          additionalProperties: false
         quota:
-          anyOf:
-          - $ref: '#/components/schemas/QuotaTerms'
-          - type: 'null'
+          title: QuotaTerms
+          description: 'The support hours that a subscription includes: one hour a year for each full `chf_per_hour`
+            of its annual price. Despite its name, `chf_per_hour` is read in the subscription''s currency.'
+          type:
+          - object
+          - 'null'
+          properties:
+            chf_per_hour:
+              type: string
+              format: decimal
+            warn_percent:
+              type: array
+              items:
+                type: integer
+                minimum: 1
+                maximum: 1000
+                format: int64
+              maxItems: 20
+            per_hour:
+              type: object
+              propertyNames:
+                pattern: ^[A-Z]{3}$(?!\n)
+              additionalProperties:
+                type: string
+                format: decimal
+              maxProperties: 200
+          required:
+          - chf_per_hour
+          - warn_percent
+          additionalProperties: false
         credits:
           $ref: '#/components/schemas/CreditTerms'
       required: []
@@ -3930,21 +4704,178 @@ components:
       type: object
       properties:
         uptime:
-          anyOf:
-          - $ref: '#/components/schemas/UptimeTermsV2'
-          - type: 'null'
+          title: UptimeTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            target_percent:
+              type: string
+              format: decimal
+            close_after_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            bridge_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            maintenance:
+              $ref: '#/components/schemas/MaintenanceV2'
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              - $ref: '#/components/schemas/Tiers'
+              - $ref: '#/components/schemas/PerDayV2'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            period:
+              enum:
+              - month
+              - quarter
+              default: month
+              title: UptimeTermsV2Period
+            min_outage_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            step_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+          required:
+          - target_percent
+          - close_after_hours
+          - bridge_hours
+          - maintenance
+          - credit
+          additionalProperties: false
         outage:
-          anyOf:
-          - $ref: '#/components/schemas/OutageTermsV2'
-          - type: 'null'
+          title: OutageTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            longer_than_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+          required:
+          - longer_than_hours
+          - credit
+          additionalProperties: false
         support:
-          anyOf:
-          - $ref: '#/components/schemas/SupportTermsV2'
-          - type: 'null'
+          title: SupportTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            week:
+              $ref: '#/components/schemas/Week'
+            business_day_minutes:
+              type: integer
+              minimum: 1
+              maximum: 1440
+              format: int64
+            holidays:
+              type: array
+              items:
+                anyOf:
+                - type: string
+                  format: date
+                - $ref: '#/components/schemas/HolidayHours'
+                type:
+                - array
+                - boolean
+                - integer
+                - 'null'
+                - number
+                - object
+                - string
+              maxItems: 1000
+            at_risk_percent:
+              type: integer
+              minimum: 1
+              maximum: 100
+              format: int64
+            news_grace_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            first_response:
+              $ref: '#/components/schemas/FirstResponseTermsV2'
+            zone:
+              type:
+              - string
+              - 'null'
+              maxLength: 100
+              default: null
+            always_open:
+              type: array
+              items:
+                enum:
+                - down
+                - limited
+                - moderate
+                - serious
+                title: SupportTermsV2AlwaysOpen
+              maxItems: 4
+          required:
+          - week
+          - business_day_minutes
+          - holidays
+          - at_risk_percent
+          - news_grace_minutes
+          - first_response
+          additionalProperties: false
         quota:
-          anyOf:
-          - $ref: '#/components/schemas/QuotaTermsV2'
-          - type: 'null'
+          title: QuotaTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            chf_per_hour:
+              type: string
+              format: decimal
+            warn_percent:
+              type: array
+              items:
+                type: integer
+                minimum: 1
+                maximum: 1000
+                format: int64
+              maxItems: 20
+          required:
+          - chf_per_hour
+          - warn_percent
+          additionalProperties: false
         credits:
           $ref: '#/components/schemas/CreditTermsV2'
       required: []
@@ -3956,8 +4887,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ProbeResult
+          const: ProbeResult
+          type: string
         target:
           type: string
           maxLength: 200
@@ -3979,16 +4910,18 @@ components:
           - down
           - unknown
           - up
+          title: ProbeResultOutcome
         rtt_us:
-          anyOf:
-          - type: integer
-            maximum: 86400000000
-          - type: 'null'
+          type:
+          - integer
+          - 'null'
+          maximum: 86400000000
+          format: int64
         error:
-          anyOf:
-          - type: string
-            maxLength: 200
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 200
       required:
       - type
       - target
@@ -3996,8 +4929,12 @@ components:
       - location
       - slot
       - outcome
-      - rtt_us
-      - error
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - rtt_us
+          - error
     ProbeResults:
       title: ProbeResults
       description: The results that one agent measured in one probe interval (`slot`), for targets that share a
@@ -4005,8 +4942,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ProbeResults
+          const: ProbeResults
+          type: string
         location:
           type: string
           maxLength: 200
@@ -4035,34 +4972,42 @@ components:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         excluded_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         unmeasured_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         down_ms:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         uptime_percent:
-          anyOf:
-          - type: string
-            maxLength: 10
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 10
         met:
-          anyOf:
-          - type: boolean
-          - type: 'null'
+          type:
+          - boolean
+          - 'null'
       required:
       - window_ms
       - excluded_ms
       - unmeasured_ms
       - down_ms
-      - uptime_percent
-      - met
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - uptime_percent
+          - met
     QuotaChanged:
       title: QuotaChanged
       description: The support minutes that a subscription year includes have changed, for example because the price
@@ -4070,8 +5015,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - QuotaChanged
+          const: QuotaChanged
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4087,10 +5032,12 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         used_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         terms:
           type: string
           maxLength: 200
@@ -4111,8 +5058,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - QuotaOpened
+          const: QuotaOpened
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4128,10 +5075,12 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         used_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         terms:
           type: string
           maxLength: 200
@@ -4152,8 +5101,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - QuotaRestored
+          const: QuotaRestored
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4169,14 +5118,17 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         used_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         quota_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
@@ -4203,6 +5155,7 @@ components:
             type: integer
             minimum: 1
             maximum: 1000
+            format: int64
           maxItems: 20
         per_hour:
           type: object
@@ -4212,7 +5165,6 @@ components:
             type: string
             format: decimal
           maxProperties: 200
-          default: {}
       required:
       - chf_per_hour
       - warn_percent
@@ -4230,6 +5182,7 @@ components:
             type: integer
             minimum: 1
             maximum: 1000
+            format: int64
           maxItems: 20
       required:
       - chf_per_hour
@@ -4247,6 +5200,7 @@ components:
             type: integer
             minimum: 1
             maximum: 1000
+            format: int64
           maxItems: 20
       required:
       - chf_per_hour
@@ -4257,8 +5211,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - QuotaUsed
+          const: QuotaUsed
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4278,10 +5232,12 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         quota_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
@@ -4298,8 +5254,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - QuotaWarned
+          const: QuotaWarned
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4315,14 +5271,17 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         used_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         quota_minutes:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
@@ -4344,10 +5303,12 @@ components:
           type: integer
           minimum: 1
           maximum: 1000
+          format: int64
         days:
           type: integer
           minimum: 1
           maximum: 3660
+          format: int64
       required:
       - missed
       - days
@@ -4366,16 +5327,17 @@ components:
           enum:
           - down
           - up
+          title: ReportedChangeState
         received_at:
           type: string
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
         since:
-          anyOf:
-          - type: string
-            format: date-time
-            pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
           default: null
       required:
       - at
@@ -4387,8 +5349,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - RequestsCounted
+          const: RequestsCounted
+          type: string
         target:
           type: string
           maxLength: 200
@@ -4405,14 +5367,33 @@ components:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         failed:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         batch:
-          anyOf:
-          - $ref: '#/components/schemas/ImportBatch'
-          - type: 'null'
+          title: ImportBatch
+          description: Marks a correction or a request count as part of the batch `id`, which has `size` different
+            events. The events of a batch take effect together once all have arrived. An incomplete batch takes
+            effect about five minutes after its latest event arrived.
+          type:
+          - object
+          - 'null'
+          properties:
+            id:
+              type: string
+              maxLength: 200
+              minLength: 1
+            size:
+              type: integer
+              minimum: 1
+              maximum: 2147483647
+              format: int64
+          required:
+          - id
+          - size
           default: null
       required:
       - type
@@ -4428,8 +5409,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResolutionAtRisk
+          const: ResolutionAtRisk
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4462,8 +5443,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResolutionDue
+          const: ResolutionDue
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4480,12 +5461,14 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         severity:
           enum:
           - down
           - limited
           - moderate
           - serious
+          title: ResolutionDueSeverity
         due_at:
           type: string
           format: date-time
@@ -4517,8 +5500,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResolutionMet
+          const: ResolutionMet
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4555,8 +5538,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResolutionMissed
+          const: ResolutionMissed
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4587,8 +5570,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResponseAtRisk
+          const: ResponseAtRisk
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4619,8 +5602,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResponseDue
+          const: ResponseDue
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4637,12 +5620,14 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         severity:
           enum:
           - down
           - limited
           - moderate
           - serious
+          title: ResponseDueSeverity
         due_at:
           type: string
           format: date-time
@@ -4673,8 +5658,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResponseLate
+          const: ResponseLate
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4699,6 +5684,7 @@ components:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         journal:
           $ref: '#/components/schemas/JournalPosition'
       required:
@@ -4715,8 +5701,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResponseMet
+          const: ResponseMet
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4752,8 +5738,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - ResponseMissed
+          const: ResponseMissed
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4786,16 +5772,12 @@ components:
       properties:
         down:
           $ref: '#/components/schemas/SeverityWords'
-          default: {}
         serious:
           $ref: '#/components/schemas/SeverityWords'
-          default: {}
         moderate:
           $ref: '#/components/schemas/SeverityWords'
-          default: {}
         limited:
           $ref: '#/components/schemas/SeverityWords'
-          default: {}
       required: []
       additionalProperties: false
     SeverityChanged:
@@ -4803,8 +5785,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - SeverityChanged
+          const: SeverityChanged
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4819,6 +5801,7 @@ components:
           - limited
           - moderate
           - serious
+          title: SeverityChangedSeverity
         at:
           type: string
           format: date-time
@@ -4836,10 +5819,8 @@ components:
       properties:
         name:
           $ref: '#/components/schemas/Texts'
-          default: {}
         definition:
           $ref: '#/components/schemas/Texts'
-          default: {}
       required: []
       additionalProperties: false
     Source:
@@ -4856,15 +5837,18 @@ components:
           type: integer
           minimum: 0
           maximum: 2147483647
+          format: int64
         offset:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+          format: int64
         repair:
           type: integer
           minimum: 0
           maximum: 2147483647
           default: 0
+          format: int64
       required:
       - topic
       - partition
@@ -4875,8 +5859,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - started-day
+          const: started-day
+          type: string
       required:
       - rule
       additionalProperties: false
@@ -4885,8 +5869,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - started-day
+          const: started-day
+          type: string
       required:
       - rule
     SubscriptionCancelled:
@@ -4896,8 +5880,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - SubscriptionCancelled
+          const: SubscriptionCancelled
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4907,22 +5891,26 @@ components:
           maxLength: 200
           minLength: 1
         ends_on:
-          anyOf:
-          - type: string
-            format: date
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: date
       required:
       - type
       - account
       - subscription
-      - ends_on
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - ends_on
     SubscriptionChanged:
       title: SubscriptionChanged
       type: object
       properties:
         type:
-          enum:
-          - SubscriptionChanged
+          const: SubscriptionChanged
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4935,26 +5923,29 @@ components:
           type: string
           format: date
         price:
-          anyOf:
-          - type: string
-            pattern: ^-?\d+\.\d{2}$
-            description: money, two decimals
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          pattern: ^-?\d+\.\d{2}$
+          description: money, two decimals
         deployment:
           anyOf:
           - enum:
             - cloud
             - on-premises
           - type: 'null'
+          type:
+          - string
+          - 'null'
         targets:
-          anyOf:
-          - type: array
-            items:
-              type: string
-              maxLength: 200
-              minLength: 1
-            maxItems: 1000
-          - type: 'null'
+          type:
+          - array
+          - 'null'
+          items:
+            type: string
+            maxLength: 200
+            minLength: 1
+          maxItems: 1000
         plan:
           type:
           - string
@@ -4970,8 +5961,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - SubscriptionStarted
+          const: SubscriptionStarted
+          type: string
         account:
           type: string
           maxLength: 200
@@ -4984,6 +5975,7 @@ components:
           enum:
           - cloud
           - on-premises
+          title: SubscriptionStartedDeployment
         targets:
           type: array
           items:
@@ -5003,6 +5995,7 @@ components:
           enum:
           - month
           - year
+          title: SubscriptionStartedTerm
         starts_on:
           type: string
           format: date
@@ -5032,8 +6025,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - SubscriptionStartedV2
+          const: SubscriptionStartedV2
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5046,6 +6039,7 @@ components:
           enum:
           - cloud
           - on-premises
+          title: SubscriptionStartedV2Deployment
         targets:
           type: array
           items:
@@ -5067,6 +6061,7 @@ components:
           - month
           - quarter
           - year
+          title: SubscriptionStartedV2Term
         starts_on:
           type: string
           format: date
@@ -5100,6 +6095,7 @@ components:
           type: integer
           minimum: 1
           maximum: 1440
+          format: int64
         holidays:
           type: array
           items:
@@ -5107,22 +6103,32 @@ components:
             - type: string
               format: date
             - $ref: '#/components/schemas/HolidayHours'
+            type:
+            - array
+            - boolean
+            - integer
+            - 'null'
+            - number
+            - object
+            - string
           maxItems: 1000
         at_risk_percent:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         news_grace_minutes:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         first_response:
           $ref: '#/components/schemas/FirstResponseTerms'
         zone:
-          anyOf:
-          - type: string
-            maxLength: 100
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 100
           default: null
         always_open:
           type: array
@@ -5132,22 +6138,95 @@ components:
             - limited
             - moderate
             - serious
+            title: SupportTermsAlwaysOpen
           maxItems: 4
-          default: []
         late_credit:
-          anyOf:
-          - $ref: '#/components/schemas/LateCredit'
-          - type: 'null'
+          title: LateCredit
+          description: The credit for a missed first response, as a share of the month's fee. By default it is paid
+            once for each miss. With `every_minutes`, it is paid for each full interval of that length by which
+            the response is late. With `after`, it is paid only after repeated misses.
+          type:
+          - object
+          - 'null'
+          properties:
+            percent_of_fee:
+              type:
+              - string
+              - 'null'
+              format: decimal
+              default: null
+            hours_of_fee:
+              type:
+              - string
+              - 'null'
+              format: decimal
+              default: null
+            every_minutes:
+              type:
+              - integer
+              - 'null'
+              minimum: 1
+              maximum: 100000
+              format: int64
+              default: null
+            after:
+              title: RepeatedMisses
+              description: 'A condition on the credit for late responses: the credit is paid only if `missed` first-response
+                deadlines were missed within `days` calendar days.'
+              type:
+              - object
+              - 'null'
+              properties:
+                missed:
+                  type: integer
+                  minimum: 1
+                  maximum: 1000
+                  format: int64
+                days:
+                  type: integer
+                  minimum: 1
+                  maximum: 3660
+                  format: int64
+              required:
+              - missed
+              - days
+              additionalProperties: false
+              default: null
+          required: []
+          additionalProperties: false
           default: null
         resolution:
-          anyOf:
-          - $ref: '#/components/schemas/FirstResponseTerms'
-          - type: 'null'
+          title: FirstResponseTerms
+          description: The time allowed for a ticket's first response, by deployment and severity. The same class
+            holds the times allowed for a resolution.
+          type:
+          - object
+          - 'null'
+          properties:
+            cloud:
+              $ref: '#/components/schemas/Allowances'
+            on-premises:
+              $ref: '#/components/schemas/Allowances'
+          required:
+          - cloud
+          - on-premises
+          additionalProperties: false
           default: null
         out_of_hours:
-          anyOf:
-          - $ref: '#/components/schemas/OutOfHours'
-          - type: 'null'
+          title: OutOfHours
+          description: The times allowed for the first response to a ticket that is received outside support hours.
+          type:
+          - object
+          - 'null'
+          properties:
+            cloud:
+              $ref: '#/components/schemas/ElapsedAllowances'
+            on-premises:
+              $ref: '#/components/schemas/ElapsedAllowances'
+          required:
+          - cloud
+          - on-premises
+          additionalProperties: false
           default: null
       required:
       - week
@@ -5167,6 +6246,7 @@ components:
           type: integer
           minimum: 1
           maximum: 1440
+          format: int64
         holidays:
           type: array
           items:
@@ -5174,15 +6254,25 @@ components:
             - type: string
               format: date
             - $ref: '#/components/schemas/HolidayHoursV1'
+            type:
+            - array
+            - boolean
+            - integer
+            - 'null'
+            - number
+            - object
+            - string
           maxItems: 1000
         at_risk_percent:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         news_grace_minutes:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         first_response:
           $ref: '#/components/schemas/FirstResponseTermsV1'
       required:
@@ -5202,6 +6292,7 @@ components:
           type: integer
           minimum: 1
           maximum: 1440
+          format: int64
         holidays:
           type: array
           items:
@@ -5209,22 +6300,32 @@ components:
             - type: string
               format: date
             - $ref: '#/components/schemas/HolidayHours'
+            type:
+            - array
+            - boolean
+            - integer
+            - 'null'
+            - number
+            - object
+            - string
           maxItems: 1000
         at_risk_percent:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         news_grace_minutes:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         first_response:
           $ref: '#/components/schemas/FirstResponseTermsV2'
         zone:
-          anyOf:
-          - type: string
-            maxLength: 100
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 100
           default: null
         always_open:
           type: array
@@ -5234,8 +6335,8 @@ components:
             - limited
             - moderate
             - serious
+            title: SupportTermsV2AlwaysOpen
           maxItems: 4
-          default: []
       required:
       - week
       - business_day_minutes
@@ -5252,8 +6353,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TargetConfigured
+          const: TargetConfigured
+          type: string
         target:
           type: string
           maxLength: 200
@@ -5269,6 +6370,7 @@ components:
           type: integer
           minimum: 1
           maximum: 86400
+          format: int64
         checks:
           type: array
           items:
@@ -5287,19 +6389,21 @@ components:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         confirm_up:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         author:
           type: string
           maxLength: 1000
         page_group:
-          anyOf:
-          - type: string
-            maxLength: 200
-            minLength: 1
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          minLength: 1
           default: null
         trial:
           type: boolean
@@ -5309,13 +6413,12 @@ components:
           items:
             $ref: '#/components/schemas/CheckOptions'
           maxItems: 100
-          default: []
         query:
-          anyOf:
-          - type: string
-            maxLength: 10000
-            minLength: 1
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 10000
+          minLength: 1
           default: null
       required:
       - type
@@ -5333,8 +6436,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TargetDeclared
+          const: TargetDeclared
+          type: string
         target:
           type: string
           maxLength: 200
@@ -5346,6 +6449,7 @@ components:
           type: integer
           minimum: 1
           maximum: 86400
+          format: int64
         checks:
           type: array
           items:
@@ -5362,10 +6466,12 @@ components:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         confirm_up:
           type: integer
           minimum: 1
           maximum: 100
+          format: int64
         at:
           type: string
           format: date-time
@@ -5388,8 +6494,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TargetObserved
+          const: TargetObserved
+          type: string
         target:
           type: string
           maxLength: 200
@@ -5408,8 +6514,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TargetStateChanged
+          const: TargetStateChanged
+          type: string
         target:
           type: string
           maxLength: 200
@@ -5423,6 +6529,7 @@ components:
           - down
           - unmeasured
           - up
+          title: TargetStateChangedState
         confirmed_at:
           type: string
           format: date-time
@@ -5445,8 +6552,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TargetsObserved
+          const: TargetsObserved
+          type: string
         targets:
           type: array
           items:
@@ -5473,15 +6580,17 @@ components:
           type: integer
           minimum: 1
           maximum: 24
+          format: int64
         of:
           type: integer
           minimum: 1
           maximum: 24
+          format: int64
         below_percent:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
       required:
       - missed
@@ -5497,24 +6606,307 @@ components:
           type: string
           maxLength: 100
         uptime:
-          anyOf:
-          - $ref: '#/components/schemas/UptimeTerms'
-          - type: 'null'
+          title: UptimeTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            target_percent:
+              type: string
+              format: decimal
+            close_after_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            bridge_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            maintenance:
+              $ref: '#/components/schemas/Maintenance'
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              - $ref: '#/components/schemas/Tiers'
+              - $ref: '#/components/schemas/PerDay'
+              - $ref: '#/components/schemas/Blocks'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            period:
+              enum:
+              - month
+              - quarter
+              - year
+              default: month
+              title: UptimeTermsPeriod
+            min_outage_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            step_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            termination:
+              type: array
+              items:
+                $ref: '#/components/schemas/Termination'
+              maxItems: 10
+            measure:
+              enum:
+              - requests
+              - time
+              default: time
+              title: UptimeTermsMeasure
+            whole_period:
+              type: boolean
+              default: false
+            share_of:
+              enum:
+              - month
+              - period
+              default: period
+              title: UptimeTermsShareOf
+          required:
+          - target_percent
+          - close_after_hours
+          - bridge_hours
+          - maintenance
+          - credit
+          additionalProperties: false
         outage:
-          anyOf:
-          - $ref: '#/components/schemas/OutageTerms'
-          - type: 'null'
+          title: OutageTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            longer_than_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            longer_than_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+          required:
+          - longer_than_hours
+          - credit
+          additionalProperties: false
         support:
-          anyOf:
-          - $ref: '#/components/schemas/SupportTerms'
-          - type: 'null'
+          title: SupportTerms
+          type:
+          - object
+          - 'null'
+          properties:
+            week:
+              $ref: '#/components/schemas/Week'
+            business_day_minutes:
+              type: integer
+              minimum: 1
+              maximum: 1440
+              format: int64
+            holidays:
+              type: array
+              items:
+                anyOf:
+                - type: string
+                  format: date
+                - $ref: '#/components/schemas/HolidayHours'
+                type:
+                - array
+                - boolean
+                - integer
+                - 'null'
+                - number
+                - object
+                - string
+              maxItems: 1000
+            at_risk_percent:
+              type: integer
+              minimum: 1
+              maximum: 100
+              format: int64
+            news_grace_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            first_response:
+              $ref: '#/components/schemas/FirstResponseTerms'
+            zone:
+              type:
+              - string
+              - 'null'
+              maxLength: 100
+              default: null
+            always_open:
+              type: array
+              items:
+                enum:
+                - down
+                - limited
+                - moderate
+                - serious
+                title: SupportTermsAlwaysOpen
+              maxItems: 4
+            late_credit:
+              title: LateCredit
+              description: The credit for a missed first response, as a share of the month's fee. By default it
+                is paid once for each miss. With `every_minutes`, it is paid for each full interval of that length
+                by which the response is late. With `after`, it is paid only after repeated misses.
+              type:
+              - object
+              - 'null'
+              properties:
+                percent_of_fee:
+                  type:
+                  - string
+                  - 'null'
+                  format: decimal
+                  default: null
+                hours_of_fee:
+                  type:
+                  - string
+                  - 'null'
+                  format: decimal
+                  default: null
+                every_minutes:
+                  type:
+                  - integer
+                  - 'null'
+                  minimum: 1
+                  maximum: 100000
+                  format: int64
+                  default: null
+                after:
+                  title: RepeatedMisses
+                  description: 'A condition on the credit for late responses: the credit is paid only if `missed`
+                    first-response deadlines were missed within `days` calendar days.'
+                  type:
+                  - object
+                  - 'null'
+                  properties:
+                    missed:
+                      type: integer
+                      minimum: 1
+                      maximum: 1000
+                      format: int64
+                    days:
+                      type: integer
+                      minimum: 1
+                      maximum: 3660
+                      format: int64
+                  required:
+                  - missed
+                  - days
+                  additionalProperties: false
+                  default: null
+              required: []
+              additionalProperties: false
+              default: null
+            resolution:
+              title: FirstResponseTerms
+              description: The time allowed for a ticket's first response, by deployment and severity. The same
+                class holds the times allowed for a resolution.
+              type:
+              - object
+              - 'null'
+              properties:
+                cloud:
+                  $ref: '#/components/schemas/Allowances'
+                on-premises:
+                  $ref: '#/components/schemas/Allowances'
+              required:
+              - cloud
+              - on-premises
+              additionalProperties: false
+              default: null
+            out_of_hours:
+              title: OutOfHours
+              description: The times allowed for the first response to a ticket that is received outside support
+                hours.
+              type:
+              - object
+              - 'null'
+              properties:
+                cloud:
+                  $ref: '#/components/schemas/ElapsedAllowances'
+                on-premises:
+                  $ref: '#/components/schemas/ElapsedAllowances'
+              required:
+              - cloud
+              - on-premises
+              additionalProperties: false
+              default: null
+          required:
+          - week
+          - business_day_minutes
+          - holidays
+          - at_risk_percent
+          - news_grace_minutes
+          - first_response
+          additionalProperties: false
         quota:
-          anyOf:
-          - $ref: '#/components/schemas/QuotaTerms'
-          - type: 'null'
+          title: QuotaTerms
+          description: 'The support hours that a subscription includes: one hour a year for each full `chf_per_hour`
+            of its annual price. Despite its name, `chf_per_hour` is read in the subscription''s currency.'
+          type:
+          - object
+          - 'null'
+          properties:
+            chf_per_hour:
+              type: string
+              format: decimal
+            warn_percent:
+              type: array
+              items:
+                type: integer
+                minimum: 1
+                maximum: 1000
+                format: int64
+              maxItems: 20
+            per_hour:
+              type: object
+              propertyNames:
+                pattern: ^[A-Z]{3}$(?!\n)
+              additionalProperties:
+                type: string
+                format: decimal
+              maxProperties: 200
+          required:
+          - chf_per_hour
+          - warn_percent
+          additionalProperties: false
         credits:
           $ref: '#/components/schemas/CreditTerms'
-          default: {}
         plans:
           type: object
           propertyNames:
@@ -5523,36 +6915,37 @@ components:
           additionalProperties:
             $ref: '#/components/schemas/Plan'
           maxProperties: 100
-          default: {}
         clauses:
           type: array
           items:
             $ref: '#/components/schemas/Clause'
           maxItems: 30
-          default: []
         severities:
           $ref: '#/components/schemas/Severities'
-          default: {}
         binding_url:
-          anyOf:
-          - type: string
-            maxLength: 1000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 1000
           default: null
       required:
       - zone
-      - uptime
-      - outage
-      - support
-      - quota
       additionalProperties: false
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - uptime
+          - outage
+          - support
+          - quota
     TermsNoticeDue:
       title: TermsNoticeDue
       type: object
       properties:
         type:
-          enum:
-          - TermsNoticeDue
+          const: TermsNoticeDue
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5579,8 +6972,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TermsPublished
+          const: TermsPublished
+          type: string
         version:
           type: string
           maxLength: 200
@@ -5593,8 +6986,12 @@ components:
         terms:
           $ref: '#/components/schemas/TermsV1'
         built_in_applied:
-          type: boolean
+          type:
+          - boolean
+          - 'null'
           default: true
+          anyOf:
+          - type: boolean
       required:
       - type
       - version
@@ -5608,8 +7005,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TermsPublishedV2
+          const: TermsPublishedV2
+          type: string
         version:
           type: string
           maxLength: 200
@@ -5622,8 +7019,12 @@ components:
         terms:
           $ref: '#/components/schemas/TermsV2'
         built_in_applied:
-          type: boolean
+          type:
+          - boolean
+          - 'null'
           default: true
+          anyOf:
+          - type: boolean
       required:
       - type
       - version
@@ -5638,8 +7039,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TermsPublishedV3
+          const: TermsPublishedV3
+          type: string
         version:
           type: string
           maxLength: 200
@@ -5652,8 +7053,12 @@ components:
         terms:
           $ref: '#/components/schemas/Terms'
         built_in_applied:
-          type: boolean
+          type:
+          - boolean
+          - 'null'
           default: true
+          anyOf:
+          - type: boolean
         form:
           type: integer
           minimum: 3
@@ -5694,24 +7099,180 @@ components:
           type: string
           maxLength: 100
         uptime:
-          anyOf:
-          - $ref: '#/components/schemas/UptimeTermsV2'
-          - type: 'null'
+          title: UptimeTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            target_percent:
+              type: string
+              format: decimal
+            close_after_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            bridge_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            maintenance:
+              $ref: '#/components/schemas/MaintenanceV2'
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              - $ref: '#/components/schemas/Tiers'
+              - $ref: '#/components/schemas/PerDayV2'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+            period:
+              enum:
+              - month
+              - quarter
+              default: month
+              title: UptimeTermsV2Period
+            min_outage_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+            step_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              default: 0
+              format: int64
+          required:
+          - target_percent
+          - close_after_hours
+          - bridge_hours
+          - maintenance
+          - credit
+          additionalProperties: false
         outage:
-          anyOf:
-          - $ref: '#/components/schemas/OutageTermsV2'
-          - type: 'null'
+          title: OutageTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            longer_than_hours:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            credit:
+              anyOf:
+              - $ref: '#/components/schemas/StartedDay'
+              - $ref: '#/components/schemas/Exact'
+              type:
+              - array
+              - boolean
+              - integer
+              - 'null'
+              - number
+              - object
+              - string
+          required:
+          - longer_than_hours
+          - credit
+          additionalProperties: false
         support:
-          anyOf:
-          - $ref: '#/components/schemas/SupportTermsV2'
-          - type: 'null'
+          title: SupportTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            week:
+              $ref: '#/components/schemas/Week'
+            business_day_minutes:
+              type: integer
+              minimum: 1
+              maximum: 1440
+              format: int64
+            holidays:
+              type: array
+              items:
+                anyOf:
+                - type: string
+                  format: date
+                - $ref: '#/components/schemas/HolidayHours'
+                type:
+                - array
+                - boolean
+                - integer
+                - 'null'
+                - number
+                - object
+                - string
+              maxItems: 1000
+            at_risk_percent:
+              type: integer
+              minimum: 1
+              maximum: 100
+              format: int64
+            news_grace_minutes:
+              type: integer
+              minimum: 0
+              maximum: 100000
+              format: int64
+            first_response:
+              $ref: '#/components/schemas/FirstResponseTermsV2'
+            zone:
+              type:
+              - string
+              - 'null'
+              maxLength: 100
+              default: null
+            always_open:
+              type: array
+              items:
+                enum:
+                - down
+                - limited
+                - moderate
+                - serious
+                title: SupportTermsV2AlwaysOpen
+              maxItems: 4
+          required:
+          - week
+          - business_day_minutes
+          - holidays
+          - at_risk_percent
+          - news_grace_minutes
+          - first_response
+          additionalProperties: false
         quota:
-          anyOf:
-          - $ref: '#/components/schemas/QuotaTermsV2'
-          - type: 'null'
+          title: QuotaTermsV2
+          type:
+          - object
+          - 'null'
+          properties:
+            chf_per_hour:
+              type: string
+              format: decimal
+            warn_percent:
+              type: array
+              items:
+                type: integer
+                minimum: 1
+                maximum: 1000
+                format: int64
+              maxItems: 20
+          required:
+          - chf_per_hour
+          - warn_percent
+          additionalProperties: false
         credits:
           $ref: '#/components/schemas/CreditTermsV2'
-          default: {}
         plans:
           type: object
           propertyNames:
@@ -5720,14 +7281,17 @@ components:
           additionalProperties:
             $ref: '#/components/schemas/PlanV2'
           maxProperties: 100
-          default: {}
       required:
       - zone
-      - uptime
-      - outage
-      - support
-      - quota
       additionalProperties: false
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - uptime
+          - outage
+          - support
+          - quota
     Texts:
       title: Texts
       description: 'One plain text that the vendor wrote, in each language. A missing translation is "". The text
@@ -5754,8 +7318,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TicketClassified
+          const: TicketClassified
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5770,6 +7334,7 @@ components:
           - bug
           - global
           - unclassified
+          title: TicketClassifiedKind
         at:
           type: string
           format: date-time
@@ -5785,8 +7350,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TicketClosed
+          const: TicketClosed
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5809,17 +7374,17 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TicketOpened
+          const: TicketOpened
+          type: string
         account:
           type: string
           maxLength: 200
           minLength: 1
         subscription:
-          anyOf:
-          - type: string
-            maxLength: 1000
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          maxLength: 1000
         ticket:
           type: string
           maxLength: 200
@@ -5830,12 +7395,14 @@ components:
           - limited
           - moderate
           - serious
+          title: TicketOpenedSeverity
         kind:
           enum:
           - account
           - bug
           - global
           - unclassified
+          title: TicketOpenedKind
         received_at:
           type: string
           format: date-time
@@ -5843,18 +7410,22 @@ components:
       required:
       - type
       - account
-      - subscription
       - ticket
       - severity
       - kind
       - received_at
+      not:
+        description: Required too, but may be null.
+        not:
+          required:
+          - subscription
     TicketReopened:
       title: TicketReopened
       type: object
       properties:
         type:
-          enum:
-          - TicketReopened
+          const: TicketReopened
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5877,8 +7448,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TicketUncovered
+          const: TicketUncovered
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5899,8 +7470,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - TicketWithdrawn
+          const: TicketWithdrawn
+          type: string
         account:
           type: string
           maxLength: 200
@@ -5928,16 +7499,16 @@ components:
           type: string
           format: decimal
         percent_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
         hours_of_fee:
-          anyOf:
-          - type: string
-            format: decimal
-          - type: 'null'
+          type:
+          - string
+          - 'null'
+          format: decimal
           default: null
       required:
       - below_percent
@@ -5963,8 +7534,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - tiers
+          const: tiers
+          type: string
         tiers:
           type: array
           items:
@@ -5979,8 +7550,8 @@ components:
       type: object
       properties:
         rule:
-          enum:
-          - tiers
+          const: tiers
+          type: string
         tiers:
           type: array
           items:
@@ -6000,10 +7571,12 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         bridge_hours:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         maintenance:
           $ref: '#/components/schemas/Maintenance'
         credit:
@@ -6013,33 +7586,44 @@ components:
           - $ref: '#/components/schemas/Tiers'
           - $ref: '#/components/schemas/PerDay'
           - $ref: '#/components/schemas/Blocks'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
         period:
           enum:
           - month
           - quarter
           - year
           default: month
+          title: UptimeTermsPeriod
         min_outage_minutes:
           type: integer
           minimum: 0
           maximum: 100000
           default: 0
+          format: int64
         step_minutes:
           type: integer
           minimum: 0
           maximum: 100000
           default: 0
+          format: int64
         termination:
           type: array
           items:
             $ref: '#/components/schemas/Termination'
           maxItems: 10
-          default: []
         measure:
           enum:
           - requests
           - time
           default: time
+          title: UptimeTermsMeasure
         whole_period:
           type: boolean
           default: false
@@ -6048,6 +7632,7 @@ components:
           - month
           - period
           default: period
+          title: UptimeTermsShareOf
       required:
       - target_percent
       - close_after_hours
@@ -6066,10 +7651,12 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         bridge_hours:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         maintenance:
           $ref: '#/components/schemas/MaintenanceV1'
         credit:
@@ -6077,6 +7664,14 @@ components:
           - $ref: '#/components/schemas/StartedDayV1'
           - $ref: '#/components/schemas/ExactV1'
           - $ref: '#/components/schemas/TiersV1'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
       required:
       - target_percent
       - close_after_hours
@@ -6094,10 +7689,12 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         bridge_hours:
           type: integer
           minimum: 0
           maximum: 100000
+          format: int64
         maintenance:
           $ref: '#/components/schemas/MaintenanceV2'
         credit:
@@ -6106,21 +7703,32 @@ components:
           - $ref: '#/components/schemas/Exact'
           - $ref: '#/components/schemas/Tiers'
           - $ref: '#/components/schemas/PerDayV2'
+          type:
+          - array
+          - boolean
+          - integer
+          - 'null'
+          - number
+          - object
+          - string
         period:
           enum:
           - month
           - quarter
           default: month
+          title: UptimeTermsV2Period
         min_outage_minutes:
           type: integer
           minimum: 0
           maximum: 100000
           default: 0
+          format: int64
         step_minutes:
           type: integer
           minimum: 0
           maximum: 100000
           default: 0
+          format: int64
       required:
       - target_percent
       - close_after_hours
@@ -6142,7 +7750,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         tue:
           type: array
           items:
@@ -6153,7 +7760,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         wed:
           type: array
           items:
@@ -6164,7 +7770,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         thu:
           type: array
           items:
@@ -6175,7 +7780,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         fri:
           type: array
           items:
@@ -6186,7 +7790,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         sat:
           type: array
           items:
@@ -6197,7 +7800,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         sun:
           type: array
           items:
@@ -6208,7 +7810,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
       required: []
       additionalProperties: false
     WeekV1:
@@ -6225,7 +7826,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         tue:
           type: array
           items:
@@ -6236,7 +7836,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         wed:
           type: array
           items:
@@ -6247,7 +7846,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         thu:
           type: array
           items:
@@ -6258,7 +7856,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         fri:
           type: array
           items:
@@ -6269,7 +7866,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         sat:
           type: array
           items:
@@ -6280,7 +7876,6 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
         sun:
           type: array
           items:
@@ -6291,15 +7886,14 @@ components:
               type: string
               pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
           maxItems: 24
-          default: []
       required: []
     WorkCorrected:
       title: WorkCorrected
       type: object
       properties:
         type:
-          enum:
-          - WorkCorrected
+          const: WorkCorrected
+          type: string
         account:
           type: string
           maxLength: 200
@@ -6315,6 +7909,7 @@ components:
         minutes:
           type: integer
           maximum: 100000
+          format: int64
         at:
           type: string
           format: date-time
@@ -6331,8 +7926,8 @@ components:
       type: object
       properties:
         type:
-          enum:
-          - WorkLogged
+          const: WorkLogged
+          type: string
         account:
           type: string
           maxLength: 200
@@ -6348,6 +7943,7 @@ components:
         minutes:
           type: integer
           maximum: 100000
+          format: int64
         at:
           type: string
           format: date-time

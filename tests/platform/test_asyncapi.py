@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -9,8 +10,10 @@ import msgspec
 import pytest
 import yaml
 from faststream.specification.asyncapi.v3_0_0.schema import ApplicationSchema
+from jsonschema import Draft7Validator
 
 from cli.platform.asyncapi import as_yaml, default_settings, document
+from cli.platform.generated_files import REPOSITORY
 from shared.topics import TOPICS
 from tests.platform.running import run
 
@@ -93,3 +96,79 @@ def test_every_topic_is_sent_and_received(generated: dict[str, Any]) -> None:
         by_action[operation["action"]].add(operation["channel"]["$ref"].rpartition("/")[2])
     assert by_action["send"] == {topic.name for topic in TOPICS}
     assert by_action["receive"] == by_action["send"]
+
+
+def parts(schema: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """A schema, and the schemas of its fields and items."""
+    yield schema
+    for inner in (
+        *schema.get("properties", {}).values(),
+        *map(schema.get, ("items", "additionalProperties")),
+    ):
+        if isinstance(inner, dict):
+            yield from parts(inner)
+
+
+def is_valid(generated: dict[str, Any], event: dict[str, Any]) -> bool:
+    name = event.get("type", "JournalEntry")
+    schema = {"$ref": f"#/components/schemas/{name}", "components": generated["components"]}
+    return Draft7Validator(schema).is_valid(event)
+
+
+def test_every_generated_type_has_a_name_of_its_own(generated: dict[str, Any]) -> None:
+    contents: dict[str, Any] = {}
+    for name, schema in generated["components"]["schemas"].items():
+        for part in parts(schema):
+            content = part.get("enum") or part.get("properties")
+            if content and name != "CloudEvent":
+                assert contents.setdefault(part["title"], content) == content, part["title"]
+    assert contents["CreditGrantedCause"] == ["outage", "response", "uptime"]
+
+
+def test_no_schema_has_a_form_that_breaks_generated_go_or_java(generated: dict[str, Any]) -> None:
+    for name, schema in generated["components"]["schemas"].items():
+        for part in parts(schema):
+            assert part.get("default") not in ([], {}), name
+            assert None not in part.get("enum", []), name
+            assert "*/" not in part.get("description", ""), name
+            if "anyOf" in part or "oneOf" in part:
+                assert "null" in part["type"], f"{name} would get a union"
+
+
+def test_generated_fields_can_hold_every_value(generated: dict[str, Any]) -> None:
+    schemas = generated["components"]["schemas"]
+    settled, month = schemas["CreditSettled"]["properties"], schemas["MonthClosed"]
+    assert settled["type"] == {"type": "string", "const": "CreditSettled"}
+    assert settled["settlement"] == {"type": ["string", "null"], "maxLength": 600, "default": None}
+    assert (settled["decision"]["title"], settled["decision"]["type"]) == (
+        "CreditDecision",
+        ["object", "null"],
+    )
+    assert month["properties"]["window_ms"]["format"] == "int64"
+    assert "met" not in month["required"], "Go would read null as false"
+    assert schemas["TermsPublished"]["properties"]["built_in_applied"]["type"] == ["boolean", "null"]
+    assert "format" not in schemas["TermsPublishedV3"]["properties"]["form"], "Java refuses `Long form = 3`"
+
+
+def test_the_schemas_accept_real_events_and_refuse_damaged_ones(generated: dict[str, Any]) -> None:
+    golden = REPOSITORY / "tests" / "garant" / "events" / "golden"
+    events = [json.loads(line) for path in golden.glob("*.jsonl") for line in path.read_bytes().splitlines()]
+    assert [event for event in events if not is_valid(generated, event)] == []
+
+    by_type = {event["type"]: event for event in events}
+    month, terms = by_type["MonthClosed"], by_type["TermsPublished"]
+    entry = {"recorded_at": "2026-11-20T10:00:00.000Z", "source": None, "event": terms}
+    settled = {"type": "CreditSettled", "account": "A", "subscription": "S", "credit": "S/uptime/2026-11"}
+    settled |= {"amount": "-1.00", "currency": "CHF", "document": "7"}
+    for event in (entry, month | {"met": None}, settled | {"by": "hand"}, settled | {"decision": None}):
+        assert is_valid(generated, event), event
+    for event in (
+        {field: value for field, value in month.items() if field != "met"},
+        terms | {"built_in_applied": None},
+        entry | {"event": None},
+        entry | {"event": terms | {"type": "TermsInvented"}},
+        settled | {"by": "magic"},
+        settled | {"settlement": 7},
+        settled | {"decision": {"kind": "settlement"}},
+    ):
+        assert not is_valid(generated, event), event
