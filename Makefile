@@ -104,7 +104,7 @@ test-compose: $(STAMP) ## Follow the guide for Docker Compose (needs Docker and 
 	$(BIN)/pytest tests/compose
 
 .PHONY: test-installed
-test-installed: $(STAMP) ## Install the wheel and the git URL into clean environments, and run them (needs the package index)
+test-installed: $(STAMP) ## Install garant and garant-client from wheels and git URLs into clean environments, and run them (needs the package index)
 	$(BIN)/pytest $(INSTALLED)
 
 .PHONY: test-platform

@@ -1,5 +1,8 @@
 """Replays a history. The functions here run `garant replay` as a subprocess, because a replay needs
-Garant's `shared` and `services`, and the calling program may have its own packages of these names."""
+Garant's `shared` and `services`, and the calling program may have its own packages of these names.
+
+The distribution `garant-client` lacks those packages. There the functions raise ReplayFailed, which says so.
+"""
 
 from __future__ import annotations
 

@@ -20,12 +20,22 @@ ROOT = Path(__file__).resolve().parents[1]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 RUNTIME = PROJECT["project"]["dependencies"]
 OURS = {"cli", "garant", "services", "shared", "tests", "bench"}
-IN_OTHER_ENVIRONMENTS = {"tests/connectors/tryton_data.py", "tests/console/identity_provider.py"}
-"""Run by the Python of a server that the tests install."""
+IN_OTHER_ENVIRONMENTS = {
+    "deploy/client/hatch_build.py",
+    "tests/connectors/tryton_data.py",
+    "tests/console/identity_provider.py",
+}
+"""Run by the Python of an isolated build, or of a server that the tests install."""
 
 
 def test_the_product_imports_only_what_it_depends_on() -> None:
     assert find_undeclared(sources("cli", "garant", "services", "shared"), RUNTIME) == []
+
+
+def test_the_package_garant_imports_only_what_garant_client_depends_on() -> None:
+    client = tomllib.loads((ROOT / "deploy/client/pyproject.toml").read_text())["project"]
+    declared = [*client["dependencies"], *client["optional-dependencies"]["models"]]
+    assert find_undeclared(sources("garant"), declared) == []
 
 
 def test_tests_and_tools_import_only_what_is_declared_for_development() -> None:
