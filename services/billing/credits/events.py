@@ -19,7 +19,13 @@ from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.money import Amount
 from garant.time import Instant
-from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.credits.balances import (
+    OFFSET_NOTE,
+    RESTORED,
+    CreditBalance,
+    LedgerEntry,
+    UnsettledCredit,
+)
 from services.billing.credits.email_queue import queue_credits
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
@@ -59,13 +65,13 @@ def publish_all_approved(
         balances = [one for one in balances if _may_be_approved(one)]
     if not balances:
         return
-    approved, events = _read_approved(connection, {one.subscription for one in balances}), []
+    approved, events = read_approved(connection, {one.subscription for one in balances}), []
     for balance in balances:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
         total = before = sum(int(one.amount) for one in earlier)
         if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
             # With nothing open a credit is not `held`, but a restore would take its approval for a release.
-            is_unreleased = balance.has_claim_hold or (decision and balance.needs_release)
+            is_unreleased = balance.has_claim_hold or ((decision or balance.settled) and balance.needs_release)
             is_waiting = balance.is_unclaimed or balance.held or is_unreleased
             total = min(before, balance.payable - balance.claimable) if is_waiting else balance.payable
         if total != before or decision:
@@ -88,11 +94,12 @@ def publish_all_approved(
 
 
 def _may_be_approved(balance: CreditBalance) -> bool:
-    has_always_waited = balance.is_unclaimed and not balance.was_automatic
+    is_paid_unclaimed = balance.settled and balance.needs_claim and not balance.claimed
+    has_always_waited = (balance.is_unclaimed or is_paid_unclaimed) and not balance.was_automatic
     return not (balance.incomplete or balance.is_declined or has_always_waited)
 
 
-def _read_approved(
+def read_approved(
     connection: Connection, subscriptions: Collection[str]
 ) -> defaultdict[tuple[str, str], list[CreditApproved]]:
     """Returns the `CreditApproved` events that were recorded so far, by subscription and credit id."""
@@ -139,9 +146,11 @@ def record_use(
     CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription)
 
 
-def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy:
+def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy | None:
     if entry["kind"] != "settlement":
         return "void" if entry["kind"] == "reversal" else "invoice"
+    if entry.get("note") == OFFSET_NOTE:
+        return None  # nobody paid anything, and a new value would stop programs that know only the old ones
     if entry["settlement_key"].startswith(f"{RESTORED}line/{document}/"):
         return "invoice"
     if entry.get("document") is not None:

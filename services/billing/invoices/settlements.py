@@ -19,13 +19,14 @@ from services.billing.credits.balances import (
     compute_balances,
     without_undone,
 )
-from services.billing.credits.events import record_use
+from services.billing.credits.events import read_approved, record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
 from services.billing.credits.search import credit_subscription, read_credit
 from services.billing.credits.write_offs.declines import lower_decline
 from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
+from services.billing.transfers.connectors.registry import READABLE
 from shared.database import Clock, lock_name, write_transaction
 
 _KEY_LENGTH = 600
@@ -41,6 +42,7 @@ def settle_credit(
     clock: Clock,
     *,
     document: str | None = None,
+    is_paid_before: bool = False,
 ) -> bool:
     """Records that `amount` of a credit was settled without an invoice from Garant.
 
@@ -50,6 +52,7 @@ def settle_credit(
 
     A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
     and `document` is then the invoice that charged it. A credit that was written off can still be settled.
+    A credit that `is_paid_before` Garant needs no claim, and `amount` must be all that is unpaid of it.
 
     `key` is an idempotency key: the function returns False if the same settlement was recorded before. Raises
     NotFound for an unknown credit. Raises Conflict if the key was used for a different request, or if the
@@ -85,19 +88,23 @@ def settle_credit(
         balance = next((one for one in balances if one.credit == credit), None)
         if balance is None:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
+        if is_paid_before and amount != (unpaid := balance.open + balance.claimable):
+            raise Conflict(f"{format_amount(unpaid)} is unpaid by now, not {format_amount(amount)}")
         # Another system may have deducted it just before it needed a claim again.
-        if balance.is_unclaimed and not (document is not None and balance.was_automatic):
+        if balance.is_unclaimed and not (is_paid_before or (document is not None and balance.was_automatic)):
             raise InvalidRequest(
                 f"{credit} is not claimed; first record the claim with `garant credit claim`"
             )
-        left = balance.open + balance.written_off
+        left = balance.open + balance.written_off + (balance.claimable if is_paid_before else 0)
         if document is None and _is_on_lost_invoice(connection, balance, amount, key):
             return False
         if document is not None and balance.cause != PRICE:
-            if _is_deducted(connection, balance, amount, key, document):
+            is_approved = _follows_approvals(connection, balance, ledger, amount)
+            if _is_deducted(connection, balance, amount, key, document, is_approved):
                 _close_transfer(connection, key, document, clock())
                 return False
-            _check_deducted(amount, balance, ledger, document)
+            if not is_approved:
+                _check_deducted(amount, balance, ledger, document, _was_sent(connection, balance, key))
             if balance.held:  # the document has deducted the declined part, and not the increase
                 lower_decline(connection, balance, amount, clock())
         elif balance.decline_reason and (balance.held or not left):
@@ -169,15 +176,38 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
     return connection.execute(select(c.sequence).where(*same, *restored)).first() is not None
 
 
+def _follows_approvals(
+    connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
+) -> bool:
+    """Whether `amount` takes what the customer has got of a credit from one total on billing.credits to a
+    later one.
+
+    A program that follows those totals knows nothing of offsets, and takes a decrease back on its own
+    invoice. Once that is booked, the next round of offsets evens the credits out again.
+    """
+    uses = (one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off"))
+    received = -sum(one.amount for one in uses if one.note != OFFSET_NOTE)
+    approved = read_approved(connection, [balance.subscription])[balance.subscription, balance.credit]
+    totals = [0, *(event.total for event in approved)]
+    return bool(amount) and received in totals and received + amount in totals[totals.index(received) + 1 :]
+
+
+def _was_sent(connection: Connection, balance: CreditBalance, reference: str) -> bool:
+    """Whether a line with this reference went to a system that cannot be asked what it has invoiced."""
+    query = select(credit_transfers).filter_by(reference=reference, credit=balance.credit)
+    rows = connection.execute(query)
+    return any(row.system not in READABLE and (row.written is not None or row.unanswered) for row in rows)
+
+
 def _is_deducted(
-    connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str
+    connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str, is_approved: bool
 ) -> bool:
     """Whether the ledger already records that the external invoice `document` deducted `amount`, under an
     idempotency key other than `key`. That happens if staff or a restore booked the deduction first.
 
     Two deductions are distinct if each key is the reference of a different transfer to the external system,
     because a document may deduct the same amount on two lines. Raises Conflict if the deduction is booked
-    already and neither a transfer nor a restore explains the different key.
+    already, and neither a transfer, a restore nor a further approval explains the different key.
     """
     c = ledger_entries.c
     of_document = c.subscription == balance.subscription, c.credit == balance.credit, c.document == document
@@ -192,6 +222,8 @@ def _is_deducted(
         return not references.issuperset(same)
     if same[-1] == document or same[-1].startswith(RESTORED):  # all that a restore knew of its key
         return True
+    if is_approved:
+        return False
     raise Conflict(
         f"{document} has deducted {format_amount(amount)} of {balance.credit} already, as settlement "
         f"{same[-1]!r}; nothing was settled again. If it deducts more than is booked, settle what is booked "
@@ -199,22 +231,25 @@ def _is_deducted(
     )
 
 
-def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerEntry], document: str) -> None:
+def _check_deducted(
+    amount: Amount, balance: CreditBalance, ledger: list[LedgerEntry], document: str, was_sent: bool
+) -> None:
     """Raises InvalidRequest if another billing system's `document` cannot have deducted `amount` of the
     credit.
 
     The amount may exceed what is open now, because the credit may have been lowered after the document was
-    issued. It must not exceed the highest open amount since the credit was last deducted or paid out. A
-    negative amount reverses a deduction, and must not exceed what the document deducted.
+    issued. It must not exceed the highest open amount since the credit was last deducted or paid out, unless
+    its line `was_sent` and so may have been invoiced before that. A negative amount reverses a deduction, and
+    must not exceed what the document deducted. What a document took back can be reversed too.
     """
     entries = [one for one in ledger if one.credit == balance.credit]
     deducted = -sum(one.amount for one in entries if one.document == document)
     highest = max((one.total or 0 for one in entries), default=0)
     if amount == 0 or amount > highest:
         raise InvalidRequest(f"{balance.credit} was never worth {format_amount(amount)}")
-    if -amount > deducted:
+    if amount < 0 and -amount > deducted:
         raise InvalidRequest(f"{document} has deducted {format_amount(deducted)} of {balance.credit}")
-    if amount > max(_most_open(entries), 0):
+    if amount > max(_most_open(entries), -deducted, 0) and not was_sent:
         raise InvalidRequest(
             f"{format_amount(balance.open)} is open on {balance.credit}, so {document} cannot deduct "
             f"{format_amount(amount)}; `garant credit list {balance.subscription}` shows what is settled"
