@@ -30,7 +30,7 @@ class Spread(Enum):
 class Topic(Struct, frozen=True):
     """A topic. `kept_ms` is how long records are kept (None: for ever); of a `compacted` topic only the last
     record of each key is kept. With `append_time` the broker sets the time of records, not the client.
-    An installation without the receiver works without an `optional` topic."""
+    Only the receiver or the Kafka connector needs an `optional` topic."""
 
     name: str
     what: str
@@ -146,6 +146,15 @@ BILLING_CREDITS = Topic(
     Spread.ACCOUNTS,
     (events.CreditApproved, events.CreditSettled),
 )
+DEDUCTIONS = Topic(
+    "billing.deductions",
+    "What another billing system is to deduct under each reference, if Kafka is its connector.",
+    "reference",
+    Spread.ONE,
+    (events.DeductionChanged,),
+    compacted=True,
+    optional=True,
+)
 DEADLINES = Topic(
     "sla.deadlines",
     "First responses and resolutions: due, at risk, met, missed, late.",
@@ -222,6 +231,7 @@ TOPICS: tuple[Topic, ...] = (
     MONTHS,
     CREDITS,
     BILLING_CREDITS,
+    DEDUCTIONS,
     DEADLINES,
     QUOTA,
     NOTICES,

@@ -17,6 +17,7 @@ from services.console.settings import ConsoleSettings
 from services.probe.configuration.agents_file import Configuration
 from services.support.settings import SupportSettings
 from shared.runtime.diagnosis import Diagnosis
+from shared.settings import KafkaSettings
 from shared.tracing.spans import ENDPOINT
 
 
@@ -63,7 +64,7 @@ def _systems_of(
 ) -> Iterator[tuple[str, Callable[[], list[Diagnosis]]]]:
     match settings := inputs.settings:
         case BillingSettings(invoiced_by=kind) if kind in CONNECTORS:
-            yield CONNECTORS[kind].title, partial(_diagnose_connector, kind, secrets)
+            yield CONNECTORS[kind].title, partial(_diagnose_connector, kind, secrets, inputs.kafka)
         case SupportSettings():
             from services.support.help_desks.registry import HELP_DESKS
 
@@ -95,8 +96,10 @@ def _diagnose_links(console: ConsoleSettings, services: Sequence[ServiceInputs])
     return [Diagnosis("ok", "it is on; `garant staff invite` adds the first person")]
 
 
-def _diagnose_connector(kind: str, secrets: Secrets) -> list[Diagnosis]:
+def _diagnose_connector(kind: str, secrets: Secrets, kafka: KafkaSettings | None) -> list[Diagnosis]:
     parts = CONNECTORS[kind].load()
+    if isinstance(kafka, parts.settings):  # these have billing's own login
+        return parts.diagnose(kafka)
     return parts.diagnose(secrets.settings("billing", parts.settings))
 
 

@@ -266,6 +266,24 @@ channels:
           retention.bytes: -1
           max.message.bytes: 8388608
         bindingVersion: 0.5.0
+  billing.deductions:
+    address: billing.deductions
+    description: 'What another billing system is to deduct under each reference, if Kafka is its connector. Key:
+      reference; one partition. Kept by compaction: the last record of each key.'
+    messages:
+      DeductionChanged:
+        $ref: '#/components/messages/DeductionChanged'
+    bindings:
+      kafka:
+        topic: billing.deductions
+        partitions: 1
+        topicConfiguration:
+          cleanup.policy:
+          - compact
+          retention.ms: -1
+          retention.bytes: -1
+          max.message.bytes: 8388608
+        bindingVersion: 0.5.0
   sla.deadlines:
     address: sla.deadlines
     description: 'First responses and resolutions: due, at risk, met, missed, late. Key: account; one partition
@@ -778,6 +796,13 @@ operations:
     summary: billing (ledger and invoices) writes billing.credits
     tags:
     - name: billing
+  billing.send.billing.deductions:
+    action: send
+    channel:
+      $ref: '#/channels/billing.deductions'
+    summary: billing (ledger and invoices) writes billing.deductions
+    tags:
+    - name: billing
   billing.send.dead.letters:
     action: send
     channel:
@@ -1118,6 +1143,20 @@ operations:
     channel:
       $ref: '#/channels/billing.credits'
     summary: invoicing (another billing system, which deducts credits from its invoices) reads billing.credits
+    tags:
+    - name: invoicing
+    bindings:
+      kafka:
+        groupId:
+          type: string
+          enum:
+          - garant-invoicing
+        bindingVersion: 0.5.0
+  invoicing.receive.billing.deductions:
+    action: receive
+    channel:
+      $ref: '#/channels/billing.deductions'
+    summary: invoicing (another billing system, which deducts credits from its invoices) reads billing.deductions
     tags:
     - name: invoicing
     bindings:
@@ -1797,6 +1836,23 @@ components:
           key:
             type: string
             description: the record's account
+          bindingVersion: 0.5.0
+    DeductionChanged:
+      name: DeductionChanged
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.DeductionChanged
+      payload:
+        $ref: '#/components/schemas/DeductionChanged'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's reference
           bindingVersion: 0.5.0
     ResponseDue:
       name: ResponseDue
@@ -2784,8 +2840,9 @@ components:
       title: CreditSettled
       description: The customer received `amount` of a credit. A negative amount was taken back from the customer.
         `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
-        credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
-        and is set only if that id differs from `document`. `decision` is set if staff undid a settlement.
+        credit was settled. It is missing where billing has offset two credits, and in events of release 0.1.0.
+        `settlement` is the id of the settlement, and is set only if that id differs from `document`. `decision`
+        is set if staff undid a settlement.
       type: object
       properties:
         type:
@@ -3011,6 +3068,57 @@ components:
       - revision
       - deadline
       - journal
+    DeductionChanged:
+      title: DeductionChanged
+      description: The invoice line `reference` is now to deduct `amount`, without VAT. The amount 0 removes the
+        line. Ignore the event if that line is invoiced already. The VAT rate is that of `service_date`. With `needs_credit_note`,
+        the subscription has ended, so the line belongs on a credit note.
+      type: object
+      properties:
+        type:
+          const: DeductionChanged
+          type: string
+        reference:
+          type: string
+          maxLength: 600
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        credit:
+          type: string
+          maxLength: 500
+          minLength: 1
+        text:
+          type: string
+        amount:
+          type: string
+          pattern: ^-?\d+\.\d{2}$
+          description: money, two decimals
+        currency:
+          type: string
+          maxLength: 3
+          minLength: 3
+        service_date:
+          type: string
+          format: date
+        needs_credit_note:
+          type: boolean
+      required:
+      - type
+      - reference
+      - account
+      - subscription
+      - credit
+      - text
+      - amount
+      - currency
+      - service_date
+      - needs_credit_note
     DowntimeCorrected:
       title: DowntimeCorrected
       description: A person states that the target was in `state` from `starts_at` to `ends_at`, whatever the probes

@@ -11,6 +11,7 @@ from garant.events.billing import (
     CreditApproved as CreditApproved,
     CreditDecision as CreditDecision,
     CreditSettled as CreditSettled,
+    DeductionChanged as DeductionChanged,
 )
 from garant.events.fields import (
     CreditCause as CreditCause,

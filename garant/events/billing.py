@@ -1,8 +1,9 @@
-"""The events that billing publishes for other billing systems: a credit was approved, or a credit was
-settled."""
+"""The events that billing publishes for other billing systems: what to deduct, and that a credit was approved
+or settled."""
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
@@ -68,8 +69,9 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     """The customer received `amount` of a credit. A negative amount was taken back from the customer.
 
     `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
-    credit was settled, and is missing in events of release 0.1.0. `settlement` is the id of the settlement,
-    and is set only if that id differs from `document`. `decision` is set if staff undid a settlement.
+    credit was settled. It is missing where billing has offset two credits, and in events of release 0.1.0.
+    `settlement` is the id of the settlement, and is set only if that id differs from `document`. `decision`
+    is set if staff undid a settlement.
     """
 
     account: Id
@@ -84,3 +86,21 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
 
 
 BillingEvent = CreditApproved | CreditSettled
+
+
+class DeductionChanged(Struct, frozen=True, tag=True, tag_field="type"):
+    """The invoice line `reference` is now to deduct `amount`, without VAT. The amount 0 removes the line.
+
+    Ignore the event if that line is invoiced already. The VAT rate is that of `service_date`. With
+    `needs_credit_note`, the subscription has ended, so the line belongs on a credit note.
+    """
+
+    reference: Annotated[str, Meta(max_length=600)]
+    account: Id
+    subscription: Id
+    credit: CreditId
+    text: str
+    amount: Amount
+    currency: Currency
+    service_date: date
+    needs_credit_note: bool

@@ -12,6 +12,7 @@ from garant.events import (
     BillingEvent,
     Credit,
     DecodedEntry,
+    DeductionChanged,
     EmittedEvent,
     Event,
     JournalEntry,
@@ -105,6 +106,7 @@ _emitted_event = msgspec.json.Decoder(EmittedEvent, dec_hook=_decode_value)
 _credit = msgspec.json.Decoder(Credit, dec_hook=_decode_value)
 _ledger_record = msgspec.json.Decoder(Credit | GoodwillRevision, dec_hook=_decode_value)
 _billing_event = msgspec.json.Decoder(BillingEvent, dec_hook=_decode_value)
+_deduction = msgspec.json.Decoder(DeductionChanged, dec_hook=_decode_value)
 _entry_with_event = msgspec.json.Decoder(DecodedEntry, dec_hook=_decode_value)
 _entry = msgspec.json.Decoder(JournalEntry, dec_hook=_decode_value)
 _line = msgspec.json.Decoder(ReplayLine, dec_hook=_decode_value)
@@ -174,6 +176,11 @@ def decode_ledger_record(data: bytes) -> Credit:
 def decode_billing_event(data: bytes) -> BillingEvent:
     """Decodes an event of billing.credits. Raises Undecodable."""
     return _decode_record(_billing_event, data)  # type: ignore[no-any-return]
+
+
+def decode_deduction(data: bytes) -> DeductionChanged:
+    """Decodes an event of billing.deductions. Raises Undecodable."""
+    return _decode_record(_deduction, data)  # type: ignore[no-any-return]
 
 
 def decode_entry(data: bytes) -> JournalEntry:

@@ -59,6 +59,7 @@ from services.billing.tables import (
 )
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.registry import open_connector
+from services.billing.transfers.connectors.upserting import Upserting
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from shared.database import (
     TRANSFERRING_CREDITS,
@@ -108,6 +109,8 @@ async def _run(
     settings: BillingSettings, kafka: KafkaSettings, engine: Engine, home: Path, clock: Clock
 ) -> None:
     connector = open_connector(settings.invoiced_by)  # first, because its settings may be wrong
+    if connector is not None and settings.upserts:
+        connector = Upserting(connector)
     token = service_token(TOKEN, settings.token, home)
     support = SupportClient(
         settings.support_url,
@@ -264,7 +267,7 @@ async def _transfer_credits(
         if not await asyncio.to_thread(check_clock, engine, clock, settings.clock_jump_hours):
             return
         if rules.credits_only:
-            await run_round(partial(plan_transfers, engine, clock, cache), beat)
+            await run_round(partial(plan_transfers, engine, clock, cache, upserts=settings.upserts), beat)
         if connector is not None:
             transfer = partial(transfer_credits, engine, connector, settings.zone, clock)
             await run_round(partial(transfer, quiet_minutes=settings.quiet_minutes), beat)

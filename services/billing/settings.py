@@ -24,6 +24,8 @@ class BillingSettings(ServiceSettings):
     """The time zone of invoice dates and daily limits. Unless it is set, the terms decide: see `in_zone`."""
     invoiced_by: InvoicedBy = "garant"
     """Who issues the invoices. If it is not Garant, another system gets the credits to deduct."""
+    webhook_upserts: bool = False
+    """Whether the webhook's receiver follows the rule of the Kafka connector, see `upserting.py`."""
     round_to_5_cents: bool = True
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)
@@ -67,6 +69,11 @@ class BillingSettings(ServiceSettings):
             if not is_currency(currency):
                 raise ValueError(f"{currency!r} is not a currency; write its ISO code, like JPY")
         return text
+
+    @property
+    def upserts(self) -> bool:
+        """Whether the system that issues the invoices upserts its lines by their references."""
+        return self.invoiced_by == "kafka" or (self.invoiced_by == "webhook" and self.webhook_upserts)
 
     @property
     def set_zone(self) -> str | None:

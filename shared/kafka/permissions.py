@@ -20,6 +20,7 @@ from shared.topics import (
     CREDITS,
     DEAD_LETTERS,
     DEADLINES,
+    DEDUCTIONS,
     JOURNAL,
     MONTHS,
     NOTICES,
@@ -46,7 +47,8 @@ class Access(Struct, frozen=True):
 
     The permission to read or write a topic or a group includes the one to describe it. An idempotent producer
     needs no more than to write (Kafka 3.0 and later). It may also read the topics that it `watches`, but
-    outside its groups, and it starts and does its other work without them."""
+    outside its groups, and it starts and does its other work without them. It also starts without the
+    topics that it `can_lack`, which it writes only if a setting says so."""
 
     service: str
     what: str
@@ -55,11 +57,14 @@ class Access(Struct, frozen=True):
     groups: tuple[str, ...] = ()
     creates: tuple[Topic, ...] = ()
     watches: tuple[Topic, ...] = ()
+    can_lack: tuple[Topic, ...] = ()
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """Every topic that it reads, writes or creates, in the registry's order."""
-        mine = {topic.name for topic in (*self.reads, *self.writes, *self.creates)}
+        """Every topic that it needs to read, write or create, in the registry's order."""
+        mine = {
+            topic.name for topic in (*self.reads, *self.writes, *self.creates) if topic not in self.can_lack
+        }
         return tuple(topic for topic in TOPICS if topic.name in mine)
 
 
@@ -104,9 +109,10 @@ ACCESSES = (
         "billing",
         "ledger and invoices",
         reads=(SUBSCRIPTION_EVENTS, CREDITS, QUOTA, MONTHS, BILLING_CREDITS),
-        writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEAD_LETTERS),
+        writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEDUCTIONS, DEAD_LETTERS),
         groups=("billing",),
         watches=(TERMS_EVENTS,),
+        can_lack=(DEDUCTIONS,),
     ),
     Access(
         "support",
@@ -141,7 +147,7 @@ ACCESSES = (
     Access(
         "invoicing",
         "another billing system, which deducts credits from its invoices",
-        reads=(BILLING_CREDITS,),
+        reads=(BILLING_CREDITS, DEDUCTIONS),
         groups=("invoicing",),
     ),
     Access(

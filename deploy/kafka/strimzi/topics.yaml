@@ -251,6 +251,31 @@ spec:
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaTopic
 metadata:
+  name: garant-billing-deductions
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: What another billing system is to deduct under each reference, if Kafka is its connector.
+    garant.ch/key: reference
+spec:
+  topicName: billing.deductions
+  partitions: 1
+  replicas: 3
+  config:
+    cleanup.policy: compact
+    retention.ms: '-1'
+    retention.bytes: '-1'
+    message.timestamp.type: CreateTime
+    max.message.bytes: '8388608'
+    min.cleanable.dirty.ratio: '0.2'
+    segment.bytes: '52428800'
+    segment.ms: '86400000'
+    min.insync.replicas: '2'
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaTopic
+metadata:
   name: garant-sla-deadlines
   labels:
     strimzi.io/cluster: garant

@@ -322,6 +322,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: billing.deductions
+        patternType: literal
+      operations:
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: dead.letters
         patternType: literal
       operations:
@@ -769,6 +777,14 @@ spec:
       operations:
       - Read
       host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: billing.deductions
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
   quotas:
     producerByteRate: 1048576
     consumerByteRate: 8388608
@@ -829,6 +845,14 @@ spec:
       resource:
         type: topic
         name: billing.credits
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: billing.deductions
         patternType: literal
       operations:
       - Read
@@ -993,6 +1017,16 @@ spec:
       resource:
         type: topic
         name: billing.credits
+        patternType: literal
+      operations:
+      - Create
+      - Describe
+      - DescribeConfigs
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: billing.deductions
         patternType: literal
       operations:
       - Create

@@ -30,6 +30,7 @@ from services.billing.credits.restored_events import book_restored_events, resto
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
+from services.billing.restore.history import note_restore
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
@@ -88,6 +89,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
     except DatabaseBehind:
         of_subscriptions, of_credits = _read_own_events(kafka, engine)
         with write_transaction(engine) as connection:
+            note_restore(connection, clock())
             skip_after_restore(connection, clock())
             restore_subscription_events(connection, of_subscriptions, settings.rules)
             lost = restore_credit_events(connection, of_credits, settings.rules)
@@ -118,6 +120,7 @@ def restore_database(
     with write_transaction(engine) as connection:
         settings = settings.in_zone(accepted_terms(connection).zone)
         rules = settings.rules
+        note_restore(connection, clock())
         skip_after_restore(connection, clock())
         restored = [
             f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
@@ -210,7 +213,7 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
     if first is not None:
         book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock)
         if rules.credits_only:
-            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock)
+            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, settings.upserts)
 
 
 def _read_unconsumed(kafka: KafkaSettings, engine: Engine, topic: Topic) -> Iterator[Record]:

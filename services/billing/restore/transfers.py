@@ -20,7 +20,7 @@ from garant.time import Instant
 from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import credit_events, credit_transfers
-from services.billing.transfers.jobs import next_reference
+from services.billing.transfers.jobs import next_reference, open_transfer, unsettled_reference
 from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.database import Clock, insert_missing, lock_name, read_transaction, write_transaction
 
@@ -38,9 +38,11 @@ class _Recorded(NamedTuple):
         return self.is_lost and is_theirs and event.amount > 0
 
 
-def restore_transfers(engine: Engine, first_event: int, planned_every_ms: int, clock: Clock) -> None:
+def restore_transfers(
+    engine: Engine, first_event: int, planned_every_ms: int, clock: Clock, upserts: bool = False
+) -> None:
     """Brings the transfers up to date for the credits that have an event with the number `first_event` or a
-    later one. These events are booked already."""
+    later one. These events are booked already. For a system that `upserts`, the reference is known."""
     c = credit_transfers.c
     for (subscription, credit), events in _read_events(engine, first_event).items():
         with write_transaction(engine) as connection:
@@ -53,7 +55,14 @@ def restore_transfers(engine: Engine, first_event: int, planned_every_ms: int, c
             lost_since = next(one.at for one in events if one.is_lost)
             # Another instance has been here, or has gone on planning.
             is_done = any(row.changed_at > lost_since and row.document is None for row in stored)
-            if balances and balances[0].cause != PRICE and not is_done:
+            if not balances or balances[0].cause == PRICE:
+                continue
+            if upserts:  # the system may have a line, even if nothing is left to deduct
+                (balance,), waiting = balances, (row.reference for row in stored if row.next_attempt_at)
+                reference = next(waiting, None) or unsettled_reference(connection, balance)
+                amount = 0 if balance.held or balance.incomplete else max(balance.open, 0)
+                open_transfer(connection, balance, reference, clock(), amount=amount, unanswered="deduct")
+            elif not is_done:
                 references, current = _replay(events, stored, planned_every_ms)
                 _store(connection, balances[0], references, current, clock())
 

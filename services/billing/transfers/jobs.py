@@ -8,8 +8,10 @@ the other system has each credit once.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from functools import partial
+from itertools import count
 from typing import Any, Literal
 
 import structlog
@@ -45,6 +47,7 @@ from services.billing.transfers.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
+from services.billing.transfers.connectors.upserting import Upserting
 from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import (
     ASKED_FOR,
@@ -76,12 +79,14 @@ def plan_transfers(
     clock: Clock,
     cache: ChangeCache[list[str]] | None = None,
     beat: Callable[[], None] = lambda: None,
+    upserts: bool = False,
 ) -> None:
     """Decides how much of each credit the other system should deduct.
 
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
     credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
-    earlier rounds. Calls `beat` before each subscription, for the liveness check.
+    earlier rounds. Calls `beat` before each subscription, for the liveness check. With `upserts`, references
+    are those of `unsettled_reference`.
     """
     with read_transaction(engine) as connection:
         reading = partial(_find_unplanned, connection)
@@ -91,7 +96,7 @@ def plan_transfers(
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
             balances = _offset_credits(connection, subscription, clock())
-            _plan_subscription(connection, subscription, balances, clock())
+            _plan_subscription(connection, subscription, balances, clock(), upserts)
 
 
 def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
@@ -177,7 +182,7 @@ def _list_differences(
 
 
 def _plan_subscription(
-    connection: Connection, subscription: str, balances: Iterable[CreditBalance], now: Instant
+    connection: Connection, subscription: str, balances: Iterable[CreditBalance], now: Instant, upserts: bool
 ) -> None:
     c = credit_transfers.c
     of_subscription = c.subscription == subscription
@@ -190,19 +195,33 @@ def _plan_subscription(
                 .values(amount=amount, next_attempt_at=now, changed_at=now)
             )
         else:
-            connection.execute(
-                insert(credit_transfers).values(
-                    reference=_new_reference(connection, balance),
-                    account=balance.account,
-                    subscription=subscription,
-                    credit=balance.credit,
-                    currency=balance.currency,
-                    amount=amount,
-                    next_attempt_at=now,
-                    changed_at=now,
-                    system=NO_CONNECTOR,
-                )
-            )
+            reference = (unsettled_reference if upserts else _new_reference)(connection, balance)
+            open_transfer(connection, balance, reference, now, amount=amount, system=NO_CONNECTOR)
+
+
+def open_transfer(
+    connection: Connection, balance: CreditBalance, reference: str, now: Instant, **values: object
+) -> None:
+    """Makes the transfer `reference` due with the columns in `values`, whether or not it exists."""
+    values |= {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
+    values |= {"next_attempt_at": now, "changed_at": now}
+    if not connection.execute(
+        update(credit_transfers).filter_by(reference=reference).values(values)
+    ).rowcount:
+        connection.execute(insert(credit_transfers).values(reference=reference, **values))
+
+
+def unsettled_reference(connection: Connection, balance: CreditBalance) -> str:
+    """The first of `CREDIT#1`, `CREDIT#1.2` and so on under which nothing was settled. It follows from the
+    ledger alone, so neither a hold, nor a fall to zero, nor a restore gives the credit a second line."""
+    of_credit = {"subscription": balance.subscription, "credit": balance.credit}
+    settled = select(ledger_entries.c.settlement_key).filter_by(**of_credit)
+    done = (
+        select(credit_transfers.c.reference).filter_by(**of_credit).where(credit_transfers.c.document != "")
+    )
+    used = set(connection.scalars(settled.union(done)))
+    references = (f"{balance.credit}#1" + (f".{number}" if number > 1 else "") for number in count(1))
+    return next(reference for reference in references if reference not in used)
 
 
 def _new_reference(connection: Connection, balance: CreditBalance) -> str:
@@ -230,6 +249,8 @@ def transfer_credits(
     `beat` before each credit, for the liveness check."""
     c = credit_transfers.c
     wake_transfers(engine, connector, clock())
+    if isinstance(connector, Upserting):
+        _remove_settled(engine, connector, zone, clock, beat)
     with read_transaction(engine) as connection:
         transfers = connection.execute(select_due(credit_transfers, clock()).order_by(c.number)).all()
     for transfer in _each_locked(engine, transfers, clock):
@@ -282,6 +303,27 @@ def transfer_credits(
         )
 
 
+def _remove_settled(
+    engine: Engine, connector: Upserting, zone: str, clock: Clock, beat: Callable[[], None]
+) -> None:
+    """Sends 0 for each settled reference. A frozen line ignores that, but a line that staff have settled must
+    go, and a new reader of the topic must not deduct it again."""
+    c = credit_transfers.c
+    is_there = (c.written > 0) | c.unanswered.is_not(None)
+    query = select(credit_transfers).where(c.next_attempt_at.is_(None), c.system == connector.name, is_there)
+    with read_transaction(engine) as connection:
+        transfers = connection.execute(query).all()
+    with suppress(SystemFailed, SystemUnreachable):  # the next round tries again
+        for transfer in transfers:
+            beat()
+            line, _ = _credit_line(engine, transfer, zone, clock())
+            with suppress(CreditWaits):  # a webhook may refuse to change an invoiced line
+                connector.put_on_next_invoice(replace(line, amount=Amount(0)))
+            with write_transaction(engine) as connection:
+                removed = update(credit_transfers).filter_by(number=transfer.number, next_attempt_at=None)
+                connection.execute(removed.values(written=0, unanswered=None))
+
+
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:
     """Whether the other system has more than it should. That cannot wait for a quiet period, in which it may
     issue its invoice. After the subscription's end, though, what is left would become a credit note."""
@@ -331,9 +373,10 @@ def _transfer_credit(
 ) -> tuple[str | None, Literal["invoice", "payout", "write-off"] | None]:
     """Takes the next step. Returns what a person must do, and what the credit waits for where the other
     system had it as it should already. `system` is the one that is noted as having it."""
-    placed = _find_one(connector, line)
     # No invoice follows, and a credit note would pay it out. A line that is there may still be deducted.
     is_forfeited = is_ended and _forfeits(engine, line)
+    line = replace(line, needs_credit_note=is_ended and not is_forfeited and line.amount > 0)
+    placed = _find_one(connector, line)
     if is_forfeited and placed is None and line.amount:
         return None, "write-off"
     if (placed is not None or line.amount) and system != getattr(connector, "name", None):
@@ -350,7 +393,7 @@ def _transfer_credit(
         _book_document(engine, line, placed.document, amount, clock)
     elif placed is None and line.amount == 0:
         _close(engine, line.reference, clock())
-    elif is_ended and not is_forfeited and line.amount and (placed is None or not placed.has_invoice):
+    elif line.needs_credit_note and (placed is None or not placed.has_invoice):
         _note_call(engine, line, "credit-note")
         if placed is not None:  # it waits for an invoice that will not come
             connector.put_on_next_invoice(replace(line, amount=Amount(0)), placed)

@@ -49,6 +49,10 @@ class CreditLine(Struct, frozen=True):
     decisions: int = 0
     """How often a decline or an undone settlement has changed the credit. Unlike other changes, these can
     bring back an earlier amount within one revision."""
+    needs_credit_note: bool = False
+    """Whether there is an amount that no invoice will deduct, because the subscription has ended."""
+    call_id: str = ""
+    """Set if the system must not take this call for a repeat of an earlier one with the same content."""
 
 
 class PlacedCredit(Struct, frozen=True):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from services.billing.transfers.connectors.connector import Connector
 from shared.runtime.diagnosis import Diagnosis
-from shared.settings import Settings
+from shared.settings import KafkaSettings, Settings
 
 S = TypeVar("S", bound=Settings)
 
@@ -73,6 +73,13 @@ def _csv_file() -> ConnectorParts:
     from services.billing.transfers.connectors.csv_file import connector, diagnosis
 
     return ConnectorParts(connector.CsvSettings, connector.CsvConnector, diagnosis.diagnose)
+
+
+@_register("kafka", "Kafka connector", is_readable=False)
+def _kafka_topic() -> ConnectorParts:
+    from services.billing.transfers.connectors.kafka_topic import connector
+
+    return ConnectorParts(KafkaSettings, connector.KafkaConnector, connector.diagnose)
 
 
 InvoicedBy = str

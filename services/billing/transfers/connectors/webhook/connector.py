@@ -80,7 +80,7 @@ class WebhookConnector:
         granted = json.dumps({"type": kind, "data": data | {"text": credit.granted_text or credit.text}})
         version = f"{credit.revision}.{credit.decisions}" if credit.decisions else credit.revision
         id = sha256(f"{version} {granted}".encode()).hexdigest()[:40]
-        headers = signed_headers(self._secret, f"msg_{id}", int(time.time()), body)
+        headers = signed_headers(self._secret, f"msg_{credit.call_id or id}", int(time.time()), body)
         try:
             response = requests.post(
                 self._url, body, headers=headers, timeout=_TIMEOUT_S, allow_redirects=False
