@@ -42,6 +42,7 @@ from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credits.claims.coverage import apply_claims
 from services.billing.credits.conditions import read_conditions
+from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved, publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
@@ -158,6 +159,14 @@ _ENTRIES = (
 _ENTRIES_OF_CREDITS = _ENTRIES.where(
     ledger_entries.c.credit.concat("").in_(bindparam("credits", expanding=True))
 )
+_unreleased: dict[str, ColumnElement[Any]] = {
+    "held": limit_checks.c.hold_reason.is_not(None),
+    "has_claim_hold": claim_holds.c.entry.is_not(None),
+    "review": credit_reviews.c.reason,
+}
+_UNRELEASED_ENTRIES = _ENTRIES_OF_CREDITS.with_only_columns(
+    *(_unreleased.get(column.name, column) for column in _entry_columns)
+)
 _RESTORED = select(unbooked_events.c.credit).where(
     unbooked_events.c.credit.in_(bindparam("credits", expanding=True))
 )
@@ -194,6 +203,14 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
         rows = connection.execute(_ENTRIES, {"ids": subscriptions[start : start + MAX_IN_QUERY]})
         entries += [LedgerEntry(**row._mapping) for row in rows]
     return entries
+
+
+def read_unreleased_entries(
+    connection: Connection, subscriptions: Sequence[str], credits: Sequence[str]
+) -> list[LedgerEntry]:
+    """The ledger entries of up to MAX_IN_QUERY `credits` in order, as if staff had released none of them."""
+    rows = connection.execute(_UNRELEASED_ENTRIES, {"ids": subscriptions, "credits": credits})
+    return [LedgerEntry(*row) for row in rows]
 
 
 class ReceivedCredit(Struct, frozen=True):
@@ -249,9 +266,10 @@ def book_credits(
         lock_bookings(connection, [one.credit.subscription for one in received])
         now, ids = clock(), [one.credit.credit for one in received]
         declined = select(ledger_entries.c.credit).where(ledger_entries.c.credit.in_(ids), IS_DECLINE)
-        singly = set(connection.scalars(_RESTORED.union(declined), {"credits": ids}))
-        singly |= {one.credit.credit for one in received if is_restatement(one.credit)}
-        singly.update(find_restated(connection, [one.credit for one in received]))
+        restated = {one.credit.credit for one in received if is_restatement(one.credit)}
+        restated.update(find_restated(connection, [one.credit for one in received]))
+        keep_reviews(connection, restated, now)  # `hold_restated` replaces them
+        singly = restated.union(connection.scalars(_RESTORED.union(declined), {"credits": ids}))
         for is_single, group in groupby(received, lambda one: one.credit.credit in singly):
             if is_single:
                 results += [

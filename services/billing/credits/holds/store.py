@@ -12,6 +12,7 @@ from garant.events import MonthClosed
 from garant.events.codec import decode_ledger_record
 from garant.terms import BUILT_IN_VERSION
 from services.billing.credits.balances import compute_balances
+from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.ledger import lock_bookings, read_entries
@@ -44,6 +45,7 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     changed = {row: reason for row, reason in found if row.reason not in (reason, "restated", "declined")}
     if not changed:
         return
+    keep_reviews(connection, [row.credit for row in changed], clock())
     connection.execute(
         delete(credit_reviews).where(credit_reviews.c.entry.in_([r.sequence for r in changed]))
     )

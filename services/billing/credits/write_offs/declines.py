@@ -18,6 +18,7 @@ from garant.events.codec import decode_credit
 from garant.money import Amount
 from garant.time import Instant, format_instant
 from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.write_offs.entries import IS_DECLINE, REVERSED_NOTE, add_write_off
@@ -81,10 +82,15 @@ def _span(credit: Credit, zone: str) -> list[str]:
 
 
 def end_increase_hold(connection: Connection, credit: str) -> None:
-    """Ends the hold on a declined credit's increase. Any other reason for a review applies again."""
+    """Ends the hold on a declined credit's increase, as of the decision that was just booked. Any other
+    reason for a review applies again."""
+    decided = (
+        select(_entry.booked_at).where(_entry.credit == credit).order_by(_entry.sequence.desc()).limit(1)
+    )
     held = select(_entry.sequence, _entry.record).join_from(ledger_entries, credit_reviews)
     held = held.where(_entry.credit == credit, credit_reviews.c.reason == "declined")
     for entry, record in connection.execute(held).all():
+        keep_reviews(connection, [credit], connection.execute(decided).scalar_one())
         connection.execute(delete(credit_reviews).filter_by(entry=entry))
         reasons = find_review_reasons(connection, [decode_credit(record.encode())])
         insert_all(connection, credit_reviews, [{"entry": entry, "reason": why} for why in reasons if why])

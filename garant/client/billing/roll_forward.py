@@ -1,0 +1,62 @@
+"""Billing's endpoint and response models for the roll-forward of credits."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Literal, get_args
+
+from garant.client.answer import Answer, Field
+from garant.client.endpoint import Endpoint
+from garant.client.fields import MoneyText
+
+RollForwardFigure = Literal[
+    "opening",
+    "granted",
+    "goodwill",
+    "revised",
+    "deducted",
+    "paid_out",
+    "declined",
+    "expired",
+    "written_off",
+    "closing",
+    "open",
+    "held",
+    "unclaimed",
+    "booked_later",
+    "expected",
+]
+ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure)
+
+
+class RollForwardRowResponse(Answer):
+    figure: RollForwardFigure
+    day: date | None = Field(
+        description="When it was booked or expired; of a balance, the credit's first day"
+    )
+    account: str
+    name: str | None
+    subscription: str
+    credit: str
+    currency: str
+    amount: MoneyText
+    document: str | None = Field(description="The number of the invoice or credit note that deducted it")
+
+
+class RollForward(Answer):
+    first_day: date
+    last_day: date
+    zone: str
+    is_provisional: bool = Field(description="Whether the range is not over, so that its figures can change")
+    restored_on: list[date] = Field(description="The days of restores that may have changed the figures")
+    currencies: dict[str, dict[str, MoneyText | None]] = Field(
+        description="The figures by currency and name. A positive amount raises what you owe, so `opening` "
+        "and the eight movements add up to `closing`, as do `open`, `held` and `unclaimed`. `booked_later` "
+        "and `expected` are for the accrual, and can change"
+    )
+    expected_problem: str | None = Field(description="Why the figure `expected` is unknown, and so null")
+    row_count: int = Field(description="The number of rows that the request chose, on all pages together")
+    rows: list[RollForwardRowResponse]
+
+
+GET_ROLL_FORWARD = Endpoint("GET", "/roll-forward", RollForward)

@@ -1,0 +1,154 @@
+"""Computes the rows of a roll-forward from the histories of credits. This module reads no clock and no
+database.
+
+Every fact counts on the local date on which billing recorded it, so the rows of a past day never change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date, timedelta
+from itertools import accumulate
+from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure
+from garant.events.billing import GOODWILL
+from services.billing.credits.balances import (
+    OFFSET_NOTE,
+    RESTORED,
+    CreditBalance,
+    LedgerEntry,
+    ReviewReason,
+    compute_balances,
+)
+
+_DAY = timedelta(days=1)
+
+
+class RollForwardRow(NamedTuple):
+    """A part of one figure. A positive `amount` (hundredths) raises what the vendor owes. `day` is the date
+    of a movement, or on which a balance's credit was first booked."""
+
+    figure: RollForwardFigure
+    day: date | None
+    account: str
+    subscription: str
+    credit: str
+    currency: str
+    amount: int
+    document: str | None = None
+
+
+class CreditHistory(Struct):
+    """What billing has recorded about one credit, with local dates. The `entries` have the holds that apply
+    without any release."""
+
+    entries: list[LedgerEntry] = []
+    booked_on: list[date] = []
+    """The date of each entry."""
+    claimed_on: date = date.max
+    releases: list[tuple[date, int]] = []
+    """The date of each release, and the last entry that it covers."""
+    earlier_reviews: list[tuple[date, int, ReviewReason | None]] = []
+    """The date of each change of a review, its entry, and the reason until then; the oldest first."""
+
+
+def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
+    """Yields a credit's opening balance, its movements from `first` through `last`, and its closing balance
+    with that balance's parts. `last` must not be in the future."""
+    # After a clock was ahead, a deduction can have an earlier time than its credit.
+    history = replace(history, booked_on=list(accumulate(history.booked_on, max)))
+    of, since = history.entries[0], history.booked_on[0]
+
+    def row(figure: RollForwardFigure, day: date, amount: int, document: str | None = None) -> RollForwardRow:
+        return RollForwardRow(
+            figure, day, of.account, of.subscription, of.credit, of.currency, amount, document
+        )
+
+    opening, expired = _split_balance(history, first - _DAY)
+    if any(opening.values()):
+        yield row("opening", since, sum(opening.values()))
+    for entry, day, figure in zip(
+        history.entries, history.booked_on, _classify(history.entries), strict=True
+    ):
+        if first <= day <= last:
+            yield row(figure, day, entry.amount, _name_document(entry))
+    if deadlines := {entry.claim_until for entry in history.entries if entry.claim_until}:
+        days = {*history.booked_on, history.claimed_on, *(day + _DAY for day in deadlines if day < last)}
+        for day in sorted(day for day in days if first <= day <= last):
+            before, expired = expired, _split_balance(history, day)[1]
+            if expired != before:
+                yield row("expired", day, before - expired)
+    closing, _ = _split_balance(history, last)
+    if any(closing.values()):
+        yield row("closing", since, sum(closing.values()))
+        yield from (row(part, since, amount) for part, amount in closing.items() if amount)
+
+
+def _split_balance(history: CreditHistory, day: date) -> tuple[dict[RollForwardFigure, int], int]:
+    """Returns the parts of what the vendor owed at the end of `day`, and the amount that had expired."""
+    if (balance := _compute_balance(history, day)) is None:
+        return {}, 0
+    expired = balance.claimable if balance.is_late(day) else 0
+    return {
+        "held" if balance.held else "open": balance.open,
+        "unclaimed": balance.claimable - expired,
+    }, expired
+
+
+def _compute_balance(history: CreditHistory, day: date) -> CreditBalance | None:
+    """Returns the credit's balance as it was at the end of `day`, or None if it was not booked yet."""
+    is_claimed = history.claimed_on <= day
+    released = max((entry for on, entry in history.releases if on <= day), default=0)
+    reviews = {entry: reason for until, entry, reason in reversed(history.earlier_reviews) if until > day}
+    entries = (
+        replace(
+            entry,
+            claimed=entry.needs_claim and is_claimed,
+            held=entry.held and entry.sequence > released,
+            review=reviews.get(entry.sequence, entry.review) if entry.sequence > released else None,
+            has_claim_hold=entry.has_claim_hold and is_claimed and entry.sequence > released,
+        )
+        for entry, booked_on in zip(history.entries, history.booked_on, strict=True)
+        if booked_on <= day
+    )
+    return next(iter(compute_balances(entries)), None)
+
+
+def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
+    """Yields the figure of each entry of one credit."""
+    write_off: RollForwardFigure = "written_off"
+    for entry in entries:
+        if entry.kind == "credit":
+            yield "goodwill" if entry.cause == GOODWILL else "granted" if entry.revision == 1 else "revised"
+        elif entry.decline_reason is not None:
+            yield "declined"
+        elif entry.kind == "write-off":
+            if entry.amount < 0:  # a reversal counts where the write-off before it did
+                write_off = "declined" if (entry.note or "").startswith("declined") else "written_off"
+            yield write_off
+        elif _name_document(entry) or entry.note == OFFSET_NOTE:
+            yield "deducted"
+        else:  # a settlement by hand pays the customer, or waives the customer's debt
+            yield "paid_out" if (entry.amount < 0) != entry.is_undo else "written_off"
+
+
+def _name_document(entry: LedgerEntry) -> str | None:
+    """Returns the number of the invoice or credit note that an entry is on. Our own credit notes are named
+    only in the note, and the key tells that note from a reason that staff have typed."""
+    before, _, number = (entry.note or "").partition("credit note ")
+    is_credit_note = not before and (entry.settlement_key or "").startswith((f"{number}/", RESTORED))
+    return entry.invoice or entry.document or (number if is_credit_note and number else None)
+
+
+def sum_rows(rows: Iterable[RollForwardRow]) -> dict[str, dict[str, int]]:
+    """Returns the sum (hundredths) of each figure, by currency."""
+    sums: dict[str, dict[str, int]] = {}
+    for row in rows:
+        if row.currency not in sums:
+            sums[row.currency] = dict.fromkeys(ROLL_FORWARD_FIGURES, 0)
+        sums[row.currency][row.figure] += row.amount
+    return dict(sorted(sums.items()))

@@ -1,0 +1,119 @@
+"""Reads the roll-forward of a range of days from the ledger. Nothing of it is stored."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+from functools import cache
+
+from sqlalchemy import Connection, func, select
+
+from garant.events.billing import GOODWILL
+from garant.time import Instant
+from services.billing.credits.balances import PRICE
+from services.billing.credits.ledger import read_unreleased_entries
+from services.billing.credits.roll_forward.rows import CreditHistory, RollForwardRow, list_rows, sum_rows
+from services.billing.subscriptions.store import read_subscription_pages
+from services.billing.tables import MAX_IN_QUERY, claims, earlier_reviews, ledger_entries, releases
+from shared.calendar import day_start, local_date
+from shared.terms.credit_periods import credit_day, period_dates
+
+_DAY = timedelta(days=1)
+_entry = ledger_entries.c
+_latest = func.max(_entry.booked_at).over(
+    partition_by=(_entry.subscription, _entry.credit), order_by=_entry.sequence
+)
+_DATED = (
+    select(*_entry["account", "subscription", "credit", "currency", "amount", "kind", "cause", "period"])
+    .add_columns(_latest.label("at"))
+    .where(_entry.cause != PRICE)
+    .subquery()
+    .c
+)
+"""The ledger entries of credits. As in `list_rows`, `at` is never before that of the credit's last entry."""
+
+
+def compute_roll_forward(
+    connection: Connection, first: date, last: date, zone: str, now: Instant
+) -> dict[str, dict[str, int]]:
+    """Returns the figures (hundredths) from `first` through `last`, by currency and then by their name. A
+    currency is left out if it has no rows. The figure "expected" is 0, because billing does not know it."""
+    return sum_rows(read_rows(connection, first, last, zone, now))
+
+
+def read_rows(
+    connection: Connection, first: date, last: date, zone: str, now: Instant
+) -> list[RollForwardRow]:
+    """Returns the rows of all figures except "expected". What has a time in the future, because a clock was
+    ahead, counts as today's until that time has come."""
+    today = local_date(now, zone)
+    through = min(last, today)
+    start, end = day_start(min(first, today), zone), day_start(through + _DAY, zone)
+    in_range = _DATED.at >= start if last >= today else _DATED.at.between(start, end - 1)
+    moved_or_open = (
+        select(_DATED.subscription, _DATED.credit)
+        .group_by(_DATED.subscription, _DATED.credit)
+        .having(
+            (func.count().filter(in_range) > 0) | (func.sum(_DATED.amount).filter(_DATED.at < start) != 0)
+        )
+    )
+    credits = [(row.subscription, row.credit) for row in connection.execute(moved_or_open)]
+    rows = [
+        row
+        for offset in range(0, len(credits), MAX_IN_QUERY)
+        for history in _read_histories(connection, credits[offset : offset + MAX_IN_QUERY], zone, today)
+        for row in list_rows(history, min(first, today + _DAY), through)
+    ]
+    return [*rows, *_read_booked_later(connection, first, last, zone, today)] if last < today else rows
+
+
+def _read_histories(
+    connection: Connection, credits: Sequence[tuple[str, str]], zone: str, today: date
+) -> list[CreditHistory]:
+    """Returns the histories of up to MAX_IN_QUERY credits, each given by its subscription and its id."""
+    subscriptions, ids = (list(set(names)) for names in zip(*credits, strict=True))
+    histories = defaultdict[str, CreditHistory](CreditHistory)
+
+    def day_of(at: int) -> date:
+        return min(local_date(at, zone), today)
+
+    for entry in read_unreleased_entries(connection, subscriptions, ids):
+        histories[entry.credit].entries.append(entry)
+        histories[entry.credit].booked_on.append(day_of(entry.booked_at))
+    accepted = select(claims).where(claims.c.subscription.in_(subscriptions), claims.c.accepted)
+    for claim in connection.execute(accepted):
+        history = histories[claim.credit]
+        history.claimed_on = min(history.claimed_on, day_of(claim.recorded_at))
+    for release in connection.execute(select(releases).where(releases.c.subscription.in_(subscriptions))):
+        histories[release.credit].releases.append((day_of(release.released_at), release.through_entry))
+    reviews = select(earlier_reviews, _entry.credit).join(ledger_entries).where(_entry.credit.in_(ids))
+    for review in connection.execute(reviews.order_by(earlier_reviews.c.sequence)):
+        histories[review.credit].earlier_reviews.append((day_of(review.until), review.entry, review.reason))
+    return [histories[credit] for _, credit in credits]
+
+
+def _read_booked_later(
+    connection: Connection, first: date, last: date, zone: str, today: date
+) -> Iterator[RollForwardRow]:
+    """Yields the revisions that were booked after `last` for credits that were earned in the range. As in the
+    report, an uptime credit is earned on the last day of its period on which the subscription ran."""
+    later = select(*_DATED).where(_DATED.at >= day_start(last + _DAY, zone))
+    touches = cache(lambda period: touches_range(period, first, last, zone))
+    found = connection.execute(later.where(_DATED.kind == "credit", _DATED.cause != GOODWILL))
+    entries = [entry for entry in found if touches(entry.period)]
+    pages = read_subscription_pages(connection, sorted({entry.subscription for entry in entries}))
+    ends_on = {name: subscription.ends_on for page in pages for name, subscription in page.items()}
+    for entry in entries:
+        if dates := period_dates(entry.period):
+            end = min(dates[1], ends_on.get(entry.subscription) or date.max)
+            if not first <= max(end - _DAY, dates[0]) <= last:
+                continue
+        yield RollForwardRow("booked_later", min(local_date(entry.at, zone), today), *entry[:5])
+
+
+def touches_range(period: str, first: date, last: date, zone: str) -> bool:
+    """Whether a credit's period has a day in the range, or its outage began or its response was due in it."""
+    if dates := period_dates(period):
+        return dates[0] <= last and first < dates[1]
+    return first <= (credit_day(period, zone) or date.max) <= last
