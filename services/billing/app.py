@@ -26,6 +26,7 @@ from services.billing.credits.api.goodwill import goodwill_routes
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.credits.holds.unconfirmed import OutageCheck
+from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -156,6 +157,7 @@ async def _run(
         )
         for build_routes in (limit_preview_routes, goodwill_routes):
             api.include_router(build_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token))
+        api.include_router(roll_forward_routes(engine, status, clock), dependencies=guarded(TOKEN, token))
         statements = statement_routes(engine, rules(), sources, clock)
         api.include_router(statements, dependencies=guarded(TOKEN, token))
         add_portal_routes(api, statements)

@@ -31,6 +31,7 @@ from services.status.evidence.file_api import evidence_routes, portal_evidence_r
 from services.status.evidence.signer import Signer
 from services.status.figures.account_api import account_routes, consequence_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
+from services.status.figures.expected_api import expected_credit_routes
 from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
@@ -218,6 +219,7 @@ async def _run(
         ),
         consequence_routes(replica, clock, read_spans),
         report_routes(report, clock),
+        expected_credit_routes(replica, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets, name_target),
         evidence_routes(builder, signer, config.url, engine),

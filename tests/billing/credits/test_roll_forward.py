@@ -4,18 +4,23 @@ from datetime import date
 
 import pytest
 
+from garant.events.restatements import FIRST_RESTATED_INDEX
 from garant.money import format_amount, parse_amount
 from garant.time import DAY, parse_instant
 from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.credits.holds.decisions import decline_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.roll_forward.store import compute_roll_forward, read_rows
 from services.billing.invoices.settlements import settle_credit, undo_settlement
+from services.billing.invoices.write_offs import write_off_credits
+from tests.billing.credits.test_built_in_terms import answer, miss_november
+from tests.billing.credits.test_write_offs import LOST
+from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
 
 JANUARY, FEBRUARY, MARCH = (
     (date(2026, month, 1), date(2026, month, days)) for month, days in ((1, 31), (2, 28), (3, 31))
 )
-OTHER = "S-1/uptime/2025-12"
 
 
 def go_to(billing, day, time="12:00:00"):
@@ -168,3 +173,45 @@ def test_what_is_booked_later_counts_for_the_last_day_that_its_credit_covers(bil
     billing.book(credit("-0.50", total="0.50", revision=2, period="2026-01"))
     later = [figures(billing, days) for days in (JANUARY, FEBRUARY, MARCH)]
     assert later == [{"booked_later": amount} for amount in ("4.50", "8.00", "2.00")]
+
+
+@ON_BOTH
+def test_a_review_that_begins_later_and_its_decline_leave_the_past_alone(billing):
+    billing.start(term="month", price="100.00", starts_on="2025-12-01")
+    miss_november(billing)
+    january = figures(billing, JANUARY)
+    go_to(billing, "02-02")
+    answer(billing)
+    go_to(billing, "03-02")
+    (name,) = decline_credits(billing.engine, billing.held_amounts(), "anna", billing.clock)
+    amount = january["open"]
+    assert figures(billing, JANUARY) == january
+    assert figures(billing, FEBRUARY) == {"opening": amount, "closing": amount, "held": amount}
+    billing.reinstate(name)
+    assert [row for _, row in rows(billing, MARCH, "declined")] == [f"-{amount}", amount, "0.00"]
+
+
+@ON_BOTH
+def test_a_restatement_holds_a_credit_from_its_own_day(billing):
+    billing.book(credit("50.00"))
+    go_to(billing, "02-02")
+    billing.book(credit("0.00", total="60.00", revision=0, at=(0, 9, FIRST_RESTATED_INDEX)))
+    assert (figures(billing, JANUARY)["open"], figures(billing, FEBRUARY)["held"]) == ("50.00", "50.00")
+
+
+def test_goodwill_and_its_withdrawal_are_one_figure_and_never_booked_later(billing):
+    billing.start()
+    given = give_goodwill(billing)
+    go_to(billing, "02-02")
+    take_goodwill_back(billing, given)
+    assert figures(billing, JANUARY) == {"goodwill": "20.00", "closing": "20.00", "open": "20.00"}
+    assert figures(billing, FEBRUARY) == {"opening": "20.00", "goodwill": "-20.00"}
+
+
+def test_what_an_ended_subscription_forfeits_is_written_off(billing):
+    billing.start(term="month", price="20.00", starts_on="2025-12-01")
+    billing.cancel("2026-01-01")
+    billing.issue("2025-12-01")
+    billing.book(credit("50.00", **LOST))
+    write_off_credits(billing.engine, ["S-1"], RULES, billing.clock)
+    assert rows(billing, JANUARY, "written_off") == [("01-15", "-30.00")]

@@ -24,7 +24,7 @@ from shared.user_input.dates import read_month
 from shared.user_input.errors import UnreadableValue
 from shared.web.refusals import ignore_refusal
 
-SCREEN = Screen("reports", position=6, shortcut="o")
+SCREEN = Screen("reports", position=6, shortcut="o", tabs=("roll-forward",))
 
 _SHOWN_MOST = 25
 
@@ -103,7 +103,7 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
         more=urlencode({**listed, "offset": offset + _SHOWN_MOST}) + "#customers" if has_more else "",
         first_page=f"?{urlencode(listed)}#customers",
         csv_formats=CSV_FORMATS,
-        csv_format=_guess_csv_format(request),
+        csv_format=guess_csv_format(request),
     )
 
 
@@ -115,7 +115,7 @@ def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format:
     if report.is_updating:  # a file cannot say so
         return request.render("refused.html", 503, problem="updating")
     names = _read_names(request, scope.get("account")) if by == "customer" else {}
-    chosen = csv_format if csv_format in CSV_FORMATS else _guess_csv_format(request)
+    chosen = csv_format if csv_format in CSV_FORMATS else guess_csv_format(request)
     whose = re.sub(r"[^A-Za-z0-9._-]", "_", scope.get("account", f"by-{by}"))
     goodwill = request.unless_away(lambda: _read_goodwill(request, report))
     lack = "-without-goodwill" if goodwill is None and request.away else ""
@@ -139,7 +139,7 @@ def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
         return {}  # a file with ids is better than none
 
 
-def _guess_csv_format(request: RequestContext) -> str:
+def guess_csv_format(request: RequestContext) -> str:
     """What spreadsheets expect in the region of the browser's first language."""
     tag = re.split("[,;]", request.request.headers.get("accept-language", ""))[0].strip().lower()
     if tag.endswith(("-ch", "-li")):

@@ -1,0 +1,80 @@
+"""`garant credit roll-forward`: how the balance of all credits changed within a range of days."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+
+import click
+
+from cli.terminal.options import json_option
+from cli.terminal.output import print_json, print_rows
+from cli.terminal.typed_values import DATE, MONTH
+from garant.client import BILLING
+from garant.client.billing.roll_forward import GET_ROLL_FORWARD, ROLL_FORWARD_FIGURES
+from shared.figures.report_csv import CSV_FORMATS
+from shared.figures.roll_forward_csv import write_roll_forward_csv
+
+
+@click.command("roll-forward")
+@click.option("--month", type=MONTH, help="A month, such as 2027-01. Default: the last one that has ended.")
+@click.option("--from", "first", type=DATE, help="The first day of any other range.")
+@click.option("--to", "last", type=DATE, help="Its last day.")
+@click.option(
+    "--rows",
+    "figure",
+    type=click.Choice(["all", *ROLL_FORWARD_FIGURES]),
+    metavar="FIGURE",
+    help="List the rows of a figure, such as paid_out, or of all.",
+)
+@json_option
+@click.option("--csv", "as_csv", is_flag=True, help="Print CSV for a spreadsheet instead of a table.")
+@click.option(
+    "--csv-format",
+    type=click.Choice(list(CSV_FORMATS)),
+    help="Print CSV with commas (the default), semicolons, or semicolons and decimal commas.",
+)
+def show_roll_forward(
+    month: str | None,
+    first: str | None,
+    last: str | None,
+    figure: str | None,
+    as_json: bool,
+    as_csv: bool,
+    csv_format: str | None,
+) -> None:
+    """Show opening balance, movements and closing balance.
+
+    A positive amount raises what you owe. The closing balance consists of open, held and unclaimed.
+    booked_later and expected are for the accrual. Amounts are without tax and without price changes.
+    """
+    if as_json and (as_csv or csv_format):
+        raise click.UsageError("Choose either --json or --csv.")
+    if month and (first or last):
+        raise click.UsageError("Choose either --month, or --from and --to.")
+    if month:
+        first = f"{month}-01"
+        last = str((date.fromisoformat(first) + timedelta(days=31)).replace(day=1) - timedelta(days=1))
+    report = BILLING.call(GET_ROLL_FORWARD, **{"from": first, "to": last}, figure=figure)
+    if as_json:
+        print_json(dict(report))
+    elif as_csv or csv_format:
+        click.echo(write_roll_forward_csv(report, csv_format or "comma", figure), nl=False)
+    else:
+        click.echo(f"Credits from {report.first_day} to {report.last_day} ({report.zone})\n")
+        if figure:
+            columns = ("figure", "day", "account", "credit", "document", "amount", "currency")
+            print_rows(map(dict, report.rows), columns)
+        elif sums := report.currencies:
+            lines = (
+                {"figure": name, **{currency: sums[currency][name] or "unknown" for currency in sums}}
+                for name in ROLL_FORWARD_FIGURES
+            )
+            print_rows(lines, ["figure", *sums])
+        else:
+            click.echo("No credit was open or booked.")
+    if report.is_provisional:
+        click.echo("warning: the range is not over, so its figures are provisional", err=True)
+    for day in report.restored_on:
+        click.echo(f"warning: a restore on {day} may have changed these figures", err=True)
+    if report.expected_problem:
+        click.echo(f"warning: what is still expected is unknown: {report.expected_problem}", err=True)

@@ -1,0 +1,91 @@
+"""The route of the roll-forward."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from typing import Annotated, Any, Literal
+
+from fastapi import APIRouter, Query
+from sqlalchemy import Engine, select
+
+from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForward, RollForwardFigure
+from garant.client.status.expected_credits import LIST_EXPECTED_CREDITS
+from garant.errors import InvalidRequest
+from garant.time import MINUTE
+from services.billing.credits.roll_forward.rows import RollForwardRow, sum_rows
+from services.billing.credits.roll_forward.store import read_rows, touches_range
+from services.billing.restore.history import list_restores
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import customers
+from shared.calendar import day_start, local_date
+from shared.database import Clock, read_transaction
+from shared.web.support_client import SupportAway, SupportClient
+
+_DAY = timedelta(days=1)
+_STATUS_TIMEOUT_S = 6.0
+"""The console waits 10 s for billing."""
+_LAST_COMMIT_MS = 5 * MINUTE
+"""How long after midnight a booking with the previous day's time may still be committed."""
+
+
+def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["credits"])
+
+    @routes.get("/roll-forward", response_model=RollForward)
+    def show_roll_forward(
+        first: Annotated[date | None, Query(alias="from")] = None,
+        last: Annotated[date | None, Query(alias="to")] = None,
+        figure: Annotated[
+            RollForwardFigure | Literal["all"] | None, Query(description="Lists its rows")
+        ] = None,
+        currency: Annotated[str | None, Query(description="Lists only the rows in this currency")] = None,
+        offset: Annotated[int, Query(ge=0)] = 0,
+        limit: Annotated[int | None, Query(ge=0, description="How many rows; all without it")] = None,
+    ) -> dict[str, Any]:
+        """Shows how the balance of all credits changed from the day `from` through the day `to`, in each
+        currency. Without both days, it covers the last month that has ended."""
+        with read_transaction(engine) as connection:
+            # Unlike billing's own setting, the zone of the terms is fixed.
+            now, zone = clock(), accepted_terms(connection).zone
+            first, last = _choose_range(first, last, local_date(now, zone))
+            rows = read_rows(connection, first, last, zone, now)
+            restores = list_restores(connection, day_start(first, zone))
+            names = dict(connection.execute(select(customers.c.account, customers.c.name)).all())
+        try:
+            expected, problem = status.get(LIST_EXPECTED_CREDITS, _STATUS_TIMEOUT_S), None
+        except SupportAway as away:
+            expected, problem = [], str(away)
+        rows += [
+            RollForwardRow(
+                "expected", None, one.account, one.subscription, one.credit, one.currency, one.amount
+            )
+            for one in expected
+            if touches_range(one.period, first, last, zone)
+        ]
+        chosen = [row for row in rows if figure in ("all", row.figure) and currency in (None, row.currency)]
+        chosen.sort(key=lambda row: (ROLL_FORWARD_FIGURES.index(row.figure), row.day or last, row.credit))
+        unknown = {"expected": None} if problem else {}
+        return {
+            "first_day": first,
+            "last_day": last,
+            "zone": zone,
+            "is_provisional": now < day_start(last + _DAY, zone) + _LAST_COMMIT_MS,
+            "restored_on": sorted({local_date(at, zone) for at in restores}),
+            "currencies": {name: {**sums, **unknown} for name, sums in sum_rows(rows).items()},
+            "expected_problem": problem,
+            "row_count": len(chosen),
+            "rows": [row._asdict() | {"name": names.get(row.account)} for row in chosen[offset:][:limit]],
+        }
+
+    return routes
+
+
+def _choose_range(first: date | None, last: date | None, today: date) -> tuple[date, date]:
+    if first is None and last is None:
+        last = today.replace(day=1) - _DAY
+        return last.replace(day=1), last
+    if first is None or last is None or not date(1970, 1, 2) <= first <= last < date(9000, 1, 1):
+        raise InvalidRequest(
+            "give a first day and a last day that is not before it, like 2027-01-01 and 2027-01-31"
+        )
+    return first, last

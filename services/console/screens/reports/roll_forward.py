@@ -1,0 +1,72 @@
+"""The page with the roll-forward of credits, and its download."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from urllib.parse import urlencode
+
+from fastapi.responses import Response
+
+from garant.client.billing.roll_forward import GET_ROLL_FORWARD, ROLL_FORWARD_FIGURES
+from services.console.pages.forms import Form
+from services.console.screens.reports.periods import first_day, list_usual_periods
+from services.console.screens.reports.report import SCREEN, guess_csv_format
+from services.console.staff.request import StaffRequest
+from shared.calendar import add_months, month_of, next_month
+from shared.figures.report_csv import CSV_FORMATS
+from shared.figures.roll_forward_csv import write_roll_forward_csv
+from shared.user_input.dates import read_date
+
+_MAX_ROWS = 100
+
+
+@SCREEN.get("/roll-forward")
+def show_roll_forward(
+    request: StaffRequest, figure: str = "", currency: str = "", offset: int = 0, csv_format: str = ""
+) -> Response:
+    """The figures of a range of days, with the rows of one `figure`. With `csv_format`, it is a download."""
+    periods = _list_periods(month_of(request.today))
+    days = {name: request.request.query_params.get(name, day) for name, day in periods["last_month"].items()}
+    form = request.form = Form(days, request.locale)
+    first, last = (form.read(name, read_date) for name in days)
+    if first and last and last < first:
+        form.refuse("to", "before_first_day")
+    if form.errors:
+        return request.render("roll_forward.html", 422, report=None, periods=periods, scope=days)
+    scope, offset = {"from": str(first), "to": str(last)}, max(offset, 0)
+    figure = figure if figure in ("all", *ROLL_FORWARD_FIGURES) else ""
+    chosen = {name: value for name, value in (("figure", figure), ("currency", currency)) if value}
+    if csv_format in CSV_FORMATS:
+        report = request.billing.call(GET_ROLL_FORWARD, **scope, **chosen)
+        name = f"roll-forward-{figure or 'totals'}-{first}-to-{last}.csv"
+        headers = {"Content-Disposition": f'attachment; filename="{name}"'}
+        return Response(
+            write_roll_forward_csv(report, csv_format, figure), media_type="text/csv", headers=headers
+        )
+    report = request.billing.call(GET_ROLL_FORWARD, **scope, **chosen, offset=offset, limit=_MAX_ROWS)
+    following = urlencode({**scope, **chosen, "offset": offset + _MAX_ROWS}) + "#results"
+    return request.render(
+        "roll_forward.html",
+        report=report,
+        periods=periods,
+        scope=scope,
+        figure=figure,
+        offset=offset,
+        more=following if offset + _MAX_ROWS < report.row_count else "",
+        first_page=f"?{urlencode(scope | chosen)}#results",
+        csv_formats=CSV_FORMATS,
+        csv_format=guess_csv_format(request),
+    )
+
+
+def _list_periods(present: date) -> dict[str, dict[str, str]]:
+    """The first and the last day of each period that the page offers. `present` is this month."""
+    previous = add_months(present, -1)
+    months = {"last_month": (previous, previous), "this_month": (present, present)}
+    for name, query in list_usual_periods(present).items():
+        if query["from"] and query["to"]:
+            months[name] = first_day(query["from"]), first_day(query["to"])
+    return {
+        name: {"from": str(first), "to": str(next_month(last) - timedelta(days=1))}
+        for name, (first, last) in months.items()
+    }

@@ -1,0 +1,48 @@
+"""The roll-forward of credits as CSV, for the command and the console alike."""
+
+from __future__ import annotations
+
+import csv
+import io
+
+from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForward
+from shared.figures.report_csv import CSV_FORMATS
+from shared.user_input.sheets.spreadsheet_output import as_text_cell
+
+_TEXTS = ("figure", "account", "name", "subscription", "credit", "document", "currency")
+
+
+def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | None = None) -> bytes:
+    """Returns a line for each currency, or for each row if the report lists those of a `figure` or of "all".
+    Every line ends with the range and with what makes it uncertain, because a file has no other place for
+    that. A range without credits therefore has a line too."""
+    delimiter, decimal_mark = CSV_FORMATS[csv_format]
+
+    def as_number(amount: str | None) -> str:
+        return "unknown" if amount is None else amount.replace(".", decimal_mark)
+
+    lines: list[dict[str, object]] = []
+    if figure:
+        for row in report.rows:
+            texts = {name: as_text_cell(getattr(row, name) or "") for name in _TEXTS}
+            lines.append({**texts, "amount": as_number(row.amount), "day": row.day})
+    else:
+        for currency, sums in report.currencies.items():
+            lines.append(
+                {"currency": as_text_cell(currency), **{name: as_number(sums[name]) for name in sums}}
+            )
+    if report.expected_problem and figure in ("all", "expected"):
+        lines.append({"figure": "expected", "amount": "unknown"})
+    nothing = {"expected": "unknown"} if report.expected_problem else {}
+    scope = {
+        "first_day": report.first_day,
+        "last_day": report.last_day,
+        "provisional": "yes" if report.is_provisional else "no",
+        "may_be_changed_by_restore_on": " ".join(map(str, report.restored_on)),
+    }
+    columns = [*_TEXTS, "amount", "day"] if figure else ["currency", *ROLL_FORWARD_FIGURES]
+    text = io.StringIO()
+    writer = csv.DictWriter(text, [*columns, *scope], extrasaction="ignore", delimiter=delimiter)
+    writer.writeheader()
+    writer.writerows({**line, **scope} for line in lines or [nothing])
+    return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
