@@ -43,6 +43,7 @@ from garant.client.billing.invoices import (
 from garant.client.endpoint import Endpoint
 from garant.client.reading import takes_json
 from garant.errors import OperatorError
+from shared.figures.report_csv import CSV_FORMATS
 from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
@@ -61,6 +62,19 @@ app = click.Group(help="View, issue and void invoices.")
 def list_invoices(as_json: bool, **filters: Any) -> None:
     """List invoices that match all filters, oldest first."""
     print_invoices(BILLING.read_all(LIST_INVOICES, **filters), as_json)
+
+
+@app.command("export")
+@click.option("--from", type=DATE, metavar="YYYY-MM-DD", help="The first day.")
+@click.option("--through", type=DATE, metavar="YYYY-MM-DD", help="The last day. With --from: today.")
+@click.option(
+    "--csv-format",
+    type=click.Choice(list(CSV_FORMATS)),
+    help="Commas (the default), semicolons, or semicolons and decimal commas.",
+)
+def export_invoices(**query: str | None) -> None:
+    """Print invoices and credit notes as CSV, by default last month's."""
+    click.echo(BILLING.request("GET", "/invoice-export", query=query, timeout_s=300).body, nl=False)
 
 
 @app.command("show")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import timedelta
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
@@ -29,6 +30,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.export import list_export_rows, write_export_csv
 from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
 from services.billing.invoices.preview import preview_invoice
@@ -43,11 +45,12 @@ from services.billing.invoices.store import Invoice, list_invoices, read_documen
 from services.billing.invoices.undelivered import list_undelivered, resend_document
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
 from services.billing.summaries import read_summaries
-from shared.calendar import add_months, local_date
+from shared.calendar import add_months, local_date, month_of
 from shared.database import Clock, read_transaction
 from shared.requests.billing.invoices import (
     CreditNoteQuery,
     DraftQuery,
+    ExportQuery,
     InvoiceQuery,
     IssueInvoices,
     VoidInvoice,
@@ -91,6 +94,18 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
                 limit=page.limit + 1,
             )
             return list(cut(invoices, page, lambda invoice: invoice.number))
+
+    @routes.get("/invoice-export", response_class=Response)
+    def export(query: Annotated[ExportQuery, Query()]) -> Response:
+        """Exports the invoices, credit notes and voids of some days as CSV, by default of last month."""
+        today = local_date(clock(), rules.zone)
+        last = query.through or (today if query.first else month_of(today) - timedelta(days=1))
+        if (first := query.first or month_of(last)) > last:
+            raise InvalidRequest(f"the range begins on {first} and ends on {last}; give a later end")
+        with read_transaction(engine) as connection:
+            rows = list_export_rows(connection, first, last, rules.zone)
+        headers = {"Content-Disposition": f'attachment; filename="invoices-{first}-to-{last}.csv"'}
+        return Response(write_export_csv(rows, query.csv_format), media_type="text/csv", headers=headers)
 
     @routes.post("/invoices")
     def issue(body: IssueInvoices) -> IssuedResponse:

@@ -38,13 +38,16 @@ from garant.client.billing.transfers import LIST_TRANSFERS
 from garant.client.support.notifications import LIST_INVOICE_EMAILS
 from garant.money import format_amount, parse_amount
 from garant.time import parse_instant
+from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
 from services.console.pages.pdf_response import pass_on_pdf
 from services.console.people import Role
 from services.console.screens.credits.screen import read_reason
+from services.console.screens.reports.report import guess_csv_format
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
-from shared.calendar import local_date
+from shared.calendar import local_date, month_of
+from shared.figures.report_csv import CSV_FORMATS
 from shared.web.refusals import ignore_refusal
 
 SCREEN = Screen("invoices", position=6, shortcut="i", parent="credits", needs="invoices")
@@ -67,7 +70,27 @@ def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
     )
     invoices, more = cut_page(invoices, _SHOWN_MOST, lambda last: {"q": search, "before": last.number})
     request.customers.read_names(one.account for one in invoices)
-    return request.render("list.html", invoices=invoices, search=search, more=more, is_first_page=not before)
+    last, formats = month_of(request.today) - _DAY, name_choices(request.locale, "csv", CSV_FORMATS)
+    values: dict[str, Any] = {"first": month_of(last), "last": last, "csv_formats": formats}
+    values |= {"csv_format": guess_csv_format(request), "more": more, "is_first_page": not before}
+    return request.render("list.html", invoices=invoices, search=search, **values)
+
+
+@SCREEN.get("/csv")
+def download(request: StaffRequest) -> Response:
+    """The invoices and credit notes of a range of days, for a spreadsheet."""
+    form = request.form
+    form.values = dict(request.request.query_params)
+    first, last, chosen = form.day("from"), form.day("through"), form.choice("csv_format", list(CSV_FORMATS))
+    if first and last and last < first:
+        form.refuse("through", "export_ends_early")
+    if not form.errors:
+        with form.sending():
+            query = {"from": first, "through": last, "csv_format": chosen}
+            file = request.billing.request("GET", "/invoice-export", query=query, timeout_s=300)
+            headers = {"Content-Disposition": file.headers["Content-Disposition"]}
+            return Response(file.body, media_type="text/csv", headers=headers)
+    return show(request)
 
 
 @SCREEN.get("/next")

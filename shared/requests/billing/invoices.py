@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 from pydantic import AwareDatetime, Field, StringConstraints
 
@@ -28,6 +28,14 @@ class InvoiceQuery(PageById):
         default=None, description="A part of the invoice's number, account, subscription or customer's name"
     )
     newest_first: bool = Field(default=False, description="Then `after` is the number before which to go on")
+
+
+class ExportQuery(RequestBody):
+    first: Day | None = Field(
+        default=None, alias="from", description="By default the first of the end's month"
+    )
+    through: Day | None = Field(default=None, description="With `from`, it is today by default")
+    csv_format: Literal["comma", "semicolon", "decimal-comma"] = "comma"
 
 
 class DraftQuery(PageById):
