@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
+from operator import attrgetter
+from uuid import uuid4
 
 import click
 
@@ -33,6 +36,7 @@ from garant.client.billing.credits import (
     HeldCreditResponse,
 )
 from garant.client.billing.invoices import LIST_UNSETTLED
+from garant.client.billing.paid_before import LIST_UNPAID_BEFORE, MARK_PAID_BEFORE
 from garant.client.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
 from garant.errors import OperatorError
 from garant.money import format_amount, parse_amount
@@ -341,6 +345,42 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body)
     click.echo(f"settled: {amount} of {credit}")
+
+
+@app.command("paid-before")
+@click.argument("day", type=DATE)
+@click.option("--except", "kept", multiple=True, metavar="CREDIT", help="A credit that you have not paid.")
+@click.option("--amount", multiple=True, metavar="CHF=120.00", help="The total in each currency.")
+@author_option
+def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
+    """Mark the credits that were earned before DAY as paid before Garant.
+
+    They are only listed unless --amount is exactly their total.
+    """
+    unpaid = BILLING.call(LIST_UNPAID_BEFORE, day=day).credits
+    if unknown := set(kept).difference(row.credit for row in unpaid):
+        raise OperatorError(f"{min(unknown)} is no unpaid credit from before {day}; check --except")
+    if not (chosen := [row for row in unpaid if row.credit not in kept]):
+        click.echo(f"nothing to mark before {day}")
+        return
+    sums = Counter[str]()
+    for row in chosen:
+        sums[row.currency] += parse_amount(row.unpaid)
+    if set(amount) != (totals := {f"{currency}={format_amount(total)}" for currency, total in sums.items()}):
+        print_table(
+            chosen,
+            **{name: attrgetter(name) for name in ("account", "credit", "status", "unpaid", "currency")},
+        )
+        options = " ".join(f"--amount {total}" for total in sorted(totals))
+        raise OperatorError(f"nothing was marked. To mark these {len(chosen)} as paid, repeat with {options}")
+    skipped: dict[str, str] = {}
+    for start in range(0, len(chosen), MAX_CREDITS_AT_ONCE):
+        credits = {row.credit: row.unpaid for row in chosen[start : start + MAX_CREDITS_AT_ONCE]}
+        body = {"settlement": uuid4().hex, "credits": credits}
+        skipped |= BILLING._replace(author=author).call(MARK_PAID_BEFORE, body=body, timeout_s=600).skipped
+    click.echo(f"marked as paid: {len(chosen) - len(skipped)} of {len(chosen)}")
+    if skipped:
+        raise OperatorError("\n".join(f"skipped {credit}: {why}" for credit, why in skipped.items()))
 
 
 @app.command("undo-settlement")

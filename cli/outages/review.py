@@ -76,6 +76,11 @@ def review_and_import(
         click.echo("There is nothing to import.")
     else:
         click.echo("Imported." if is_published else "Nothing was imported: this is a dry run.")
+        if preview.credits.changes:
+            click.echo(
+                "Have you paid some of these credits? Mark them right after the import, before "
+                "billing deducts them: `garant credit paid-before DAY`."
+            )
 
 
 def review_correction(

@@ -17,6 +17,7 @@ from services.billing import metrics
 from services.billing.conditions import find_conditions
 from services.billing.credits.api.credits import credit_routes
 from services.billing.credits.api.ledger import ledger_routes
+from services.billing.credits.api.paid_before import paid_before_routes
 from services.billing.credits.api.review import review_routes
 from services.billing.credits.claims.api import claim_routes
 from services.billing.credits.holds.api import credit_review_routes, decline_routes
@@ -83,6 +84,7 @@ def build_api(
         credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone, rules.review_claims),
         decline_routes(engine, clock),
+        paid_before_routes(engine, clock, connector, rules.zone),
         credit_review_routes(engine, clock, rules.zone),
         customer_routes(engine, clock),
         customer_email_routes(engine, clock),

@@ -27,6 +27,7 @@ _CAUSES = {
     "invoice.resumed": ["POST /invoice-hold/release"],
     "restore.confirmed": ["DELETE /backups/review"],
     "credit.settled": ["POST /subscriptions/{}/settlements"],
+    "credit.paid_before": ["POST /paid-before"],
     "credit.settlement_undone": ["POST /settlements/undo"],
     "credit.released": ["POST /subscriptions/{}/releases", "POST /releases"],
     "credit.claimed": ["POST /subscriptions/{}/claims", "POST /portal/accounts/{}/credits/{}/claim"],

@@ -32,6 +32,7 @@ _LISTS = {
     "POST /goodwill": "credits",
     "POST /goodwill/withdrawals": "credits",
     "POST /releases": "credits",
+    "POST /paid-before": "credits",
     "POST /declines": "credits",
     "POST /declines/withdrawals": "credits",
     "POST /customer-emails/outdated-statements/send": "statements",

@@ -71,7 +71,8 @@ def publish_all_approved(
         total = before = sum(int(one.amount) for one in earlier)
         if _may_be_approved(balance) and all(one.revision <= revision for one in earlier):
             # With nothing open a credit is not `held`, but a restore would take its approval for a release.
-            is_unreleased = balance.has_claim_hold or ((decision or balance.settled) and balance.needs_release)
+            is_decided = decision or balance.settled
+            is_unreleased = balance.has_claim_hold or (is_decided and balance.needs_release)
             is_waiting = balance.is_unclaimed or balance.held or is_unreleased
             total = min(before, balance.payable - balance.claimable) if is_waiting else balance.payable
         if total != before or decision:

@@ -52,6 +52,13 @@ class SettleCredit(RequestBody):
         return self
 
 
+class MarkAsPaid(RequestBody):
+    """`settlement` is an id that the caller chooses, so that a repeated request settles nothing twice."""
+
+    settlement: Line
+    credits: dict[AnyId, Money] = Field(max_length=MAX_CREDITS_AT_ONCE, description="What is unpaid, by id")
+
+
 class UndoSettlement(RequestBody):
     credit: AnyId
     entry: int = Field(description="The `sequence` of the settlement's ledger entry")

@@ -1,9 +1,9 @@
 """Credits: their list, and each with why it was granted, for staff and for its customer."""
 
-from services.console.screens.credits import goodwill  # first, or its address would be read as a credit's id
+from services.console.screens.credits import goodwill, paid_before  # first, or a credit's page would match
 
 # isort: split
 from services.console.screens.credits import credit, credit_list, customer_page
 from services.console.screens.credits.screen import SCREEN
 
-__all__ = ["SCREEN", "credit", "credit_list", "customer_page", "goodwill"]
+__all__ = ["SCREEN", "credit", "credit_list", "customer_page", "goodwill", "paid_before"]

@@ -1,0 +1,50 @@
+"""Credits are marked as paid before Garant, and invoices are exported, in a real browser."""
+
+from playwright.sync_api import expect
+
+from tests.billing.helper import credit
+from tests.billing.statements.test_statements import text_of
+from tests.console.conftest import find_accessibility_problems
+from tests.console.portal import new_portal
+from tests.console.portal_services import CLAIMABLE, portal_services
+from tests.console.test_invoices import open_page, others_away
+from tests.console.test_portal_pages import unexplained  # noqa: F401
+
+
+def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeypatch, unexplained):  # noqa: F811
+    with portal_services(tmp_path) as services, others_away() as away:
+        monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", away["GARANT_SLA_URL"].removeprefix("http://"))
+        subscription = CLAIMABLE.partition("/")[0]
+        for period, amount in (("2026-07", "11.00"), ("2026-08", "12.00"), ("2026-09", "20000.00")):
+            services.billing.book(credit(amount, period=period, subscription=subscription, rule="none"))
+        page = open_page(browser, start_console(**away), "/credits")
+        page.get_by_role("link", name="Mark credits as paid before Garant").click()
+        page.get_by_label("Earned before").fill("2026-12-01")
+        page.get_by_role("button", name="Show credits").click()
+        page.get_by_label("CHF 11.00").uncheck()
+        assert find_accessibility_problems(page) == []
+        services.billing.book(
+            credit("1.00", total="13.00", revision=2, period="2026-08", subscription=subscription)
+        )
+        page.get_by_role("button", name="Mark the ticked credits as paid").click()
+        expect(page.get_by_text("13.00 is unpaid by now, not 12.00")).to_be_visible()
+        page.get_by_role("button", name="Show credits").click()
+        expect(page.get_by_text("Unpaid credits: 2. Total of all: CHF 24.00")).to_be_visible()
+
+        portal = new_portal("A-1", clock=services.clock)
+        assert "has been deducted or paid out" in portal.get(f"/credits/{CLAIMABLE}").text
+        assert "Paid out or offset" in text_of(portal.get("/statements/2026-11.pdf").content)
+
+        page.goto("/invoices")
+        page.get_by_text("Export invoices and credit notes").click()
+        page.get_by_label("First day").fill("2026-01-01")
+        page.get_by_label("Last day").fill("2025-12-31")
+        page.get_by_role("button", name="Download CSV").click()
+        expect(page.get_by_text("The last day cannot be before the first.")).to_be_visible()
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("Last day").fill("2026-12-31")
+        with page.expect_download() as download:
+            page.get_by_role("button", name="Download CSV").click()
+        assert download.value.suggested_filename == "invoices-2026-01-01-to-2026-12-31.csv"
+        assert ",invoice,A-1," in download.value.path().read_text()
+        page.close()
