@@ -36,7 +36,8 @@ def imported_topics(service: str) -> set[str]:
 @pytest.mark.slow
 @pytest.mark.parametrize("service", ["billing", "support", "status"])
 def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) -> None:
-    allowed = {topic.name for topic in ACCESS[service].topics + ACCESS[service].watches}
+    access = ACCESS[service]
+    allowed = {topic.name for topic in access.topics + access.watches + access.can_lack}
     assert imported_topics(service) | {DEAD_LETTERS.name} == allowed | {DEAD_LETTERS.name}
 
 
