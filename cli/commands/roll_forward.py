@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date, timedelta
+from typing import Any
 
 import click
 
@@ -54,7 +55,8 @@ def show_roll_forward(
     if month:
         first = f"{month}-01"
         last = str((date.fromisoformat(first) + timedelta(days=31)).replace(day=1) - timedelta(days=1))
-    report = BILLING.call(GET_ROLL_FORWARD, **{"from": first, "to": last}, figure=figure)
+    query: dict[str, Any] = {"from": first, "to": last, "figure": figure}
+    report = BILLING.call(GET_ROLL_FORWARD, **query)
     if as_json:
         print_json(dict(report))
     elif as_csv or csv_format:

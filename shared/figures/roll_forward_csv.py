@@ -33,7 +33,7 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
             )
     if report.expected_problem and figure in ("all", "expected"):
         lines.append({"figure": "expected", "amount": "unknown"})
-    nothing = {"expected": "unknown"} if report.expected_problem else {}
+    nothing: dict[str, object] = {"expected": "unknown"} if report.expected_problem else {}
     scope = {
         "first_day": report.first_day,
         "last_day": report.last_day,

@@ -19,6 +19,7 @@ from garant.events.terms import terms_event
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.restore.database import restore_database
+from services.billing.restore.history import list_restores
 from services.billing.restore.hold import hold_invoicing
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.awaited_months import find_awaited_months
@@ -110,6 +111,7 @@ async def test_where_an_invoice_may_be_lost_none_is_issued_until_somebody_gives_
         with pytest.raises(AssertionError, match="garant invoice resume"):
             await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
     assert issue_and_update_gauges(it.engine, it.rules, it.clock) == []
+    assert len(it.read(list_restores)) == 1
 
     monkeypatch.setenv("GARANT_HOME", str(tmp_path))
     monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", str(it.engine.url))
@@ -205,3 +207,4 @@ def test_goodwill_comes_back_whether_kafka_or_the_database_has_lost_it(
     lose_database(it, topics)
     restore_database(topics, it.engine, BillingSettings(), None, it.clock)
     assert (it.open_amounts(), len(it.published())) == ({id: "20.00"}, 1)
+    assert len(it.read(list_restores)) == 1  # the dump is older than the first restore

@@ -22,8 +22,7 @@ from shared.database import Clock, read_transaction
 from shared.web.support_client import SupportAway, SupportClient
 
 _DAY = timedelta(days=1)
-_STATUS_TIMEOUT_S = 6.0
-"""The console waits 10 s for billing."""
+_STATUS_TIMEOUT_S = 15.0
 _LAST_COMMIT_MS = 5 * MINUTE
 """How long after midnight a booking with the previous day's time may still be committed."""
 

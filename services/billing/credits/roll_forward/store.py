@@ -100,7 +100,7 @@ def _read_booked_later(
     report, an uptime credit is earned on the last day of its period on which the subscription ran."""
     later = select(*_DATED).where(_DATED.at >= day_start(last + _DAY, zone))
     touches = cache(lambda period: touches_range(period, first, last, zone))
-    found = connection.execute(later.where(_DATED.kind == "credit", _DATED.cause != GOODWILL))
+    found = connection.execute(later.where(_DATED.kind == "credit", _DATED.cause != GOODWILL)).all()
     entries = [entry for entry in found if touches(entry.period)]
     pages = read_subscription_pages(connection, sorted({entry.subscription for entry in entries}))
     ends_on = {name: subscription.ends_on for page in pages for name, subscription in page.items()}

@@ -1,5 +1,6 @@
 """Reports: how well the promises were kept, by month and by customer, and the roll-forward of credits."""
 
-from services.console.screens.reports.roll_forward import SCREEN
+from services.console.screens.reports import roll_forward
+from services.console.screens.reports.report import SCREEN
 
-__all__ = ["SCREEN"]
+__all__ = ["SCREEN", "roll_forward"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date, timedelta
+from typing import Any
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
@@ -18,6 +19,8 @@ from shared.figures.roll_forward_csv import write_roll_forward_csv
 from shared.user_input.dates import read_date
 
 _MAX_ROWS = 100
+_TIMEOUT_S = 60
+"""A year of a large ledger takes longer than other pages wait."""
 
 
 @SCREEN.get("/roll-forward")
@@ -35,16 +38,19 @@ def show_roll_forward(
         return request.render("roll_forward.html", 422, report=None, periods=periods, scope=days)
     scope, offset = {"from": str(first), "to": str(last)}, max(offset, 0)
     figure = figure if figure in ("all", *ROLL_FORWARD_FIGURES) else ""
-    chosen = {name: value for name, value in (("figure", figure), ("currency", currency)) if value}
+    chosen = {**scope, "figure": figure, "currency": currency}
+    query: dict[str, Any] = {name: value for name, value in chosen.items() if value}
     if csv_format in CSV_FORMATS:
-        report = request.billing.call(GET_ROLL_FORWARD, **scope, **chosen)
+        report = request.billing.call(GET_ROLL_FORWARD, **query, timeout_s=_TIMEOUT_S)
         name = f"roll-forward-{figure or 'totals'}-{first}-to-{last}.csv"
         headers = {"Content-Disposition": f'attachment; filename="{name}"'}
         return Response(
             write_roll_forward_csv(report, csv_format, figure), media_type="text/csv", headers=headers
         )
-    report = request.billing.call(GET_ROLL_FORWARD, **scope, **chosen, offset=offset, limit=_MAX_ROWS)
-    following = urlencode({**scope, **chosen, "offset": offset + _MAX_ROWS}) + "#results"
+    report = request.billing.call(
+        GET_ROLL_FORWARD, **query, offset=offset, limit=_MAX_ROWS, timeout_s=_TIMEOUT_S
+    )
+    following = urlencode({**query, "offset": offset + _MAX_ROWS}) + "#results"
     return request.render(
         "roll_forward.html",
         report=report,
@@ -53,7 +59,7 @@ def show_roll_forward(
         figure=figure,
         offset=offset,
         more=following if offset + _MAX_ROWS < report.row_count else "",
-        first_page=f"?{urlencode(scope | chosen)}#results",
+        first_page=f"?{urlencode(query)}#results",
         csv_formats=CSV_FORMATS,
         csv_format=guess_csv_format(request),
     )
