@@ -9,8 +9,10 @@ from uuid import uuid4
 
 import click
 
+from cli.commands import credit_batch
 from cli.commands.goodwill import give_goodwill, take_goodwill_back
 from cli.commands.invoice import print_invoices
+from cli.commands.roll_forward import show_roll_forward
 from cli.terminal.options import account_option, author_option, json_option, required_key_option
 from cli.terminal.output import is_interactive, print_json, print_table
 from cli.terminal.typed_values import AMOUNT, DATE
@@ -59,6 +61,8 @@ _STATUSES = ("held", "open", "deducted", "claimable", "expired", "written-off")
 app = click.Group(help="View, claim, release and settle credits.")
 app.add_command(give_goodwill)
 app.add_command(take_goodwill_back)
+app.add_command(credit_batch.app)
+app.add_command(show_roll_forward)
 
 
 @app.command("list")

@@ -35,6 +35,7 @@ from services.billing.statements.emails.api import customer_email_routes
 from services.billing.stripe_sync.api import stripe_sync_routes
 from services.billing.subscriptions.api import subscription_routes, taken_id_routes
 from services.billing.tables import activity, credit_notes, invoices, subscriptions
+from services.billing.transfers.batches.api import credit_batch_routes
 from services.billing.transfers.connectors.connector import Connector
 from shared.activity.api import log_activity
 from shared.conditions.watch import ConditionWatch
@@ -83,6 +84,7 @@ def build_api(
         ledger_routes(engine, clock, connector, rules.zone),
         credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone, rules.review_claims),
+        credit_batch_routes(engine, rules, clock, has_connector=connector is not None),
         decline_routes(engine, clock),
         paid_before_routes(engine, clock, connector, rules.zone),
         credit_review_routes(engine, clock, rules.zone),

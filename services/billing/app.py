@@ -58,6 +58,7 @@ from services.billing.tables import (
     invoice_emails,
     terms_records,
 )
+from services.billing.transfers.batches.store import refuse_open_batches
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.registry import open_connector
 from services.billing.transfers.connectors.upserting import Upserting
@@ -169,6 +170,9 @@ async def _run(
     def catch_up() -> None:
         terms.catch_up()
         restore_at_start(kafka, engine, current(), clock)
+        if not rules.credits_only:
+            with read_transaction(engine) as database:
+                refuse_open_batches(database, "settle or cancel it with GARANT_BILLING_INVOICED_BY=api first")
 
     async def start() -> None:
         await outages.ask()  # a restored database may not know of a monitor yet

@@ -9,7 +9,7 @@ from sqlalchemy import Engine, select
 
 from garant.client.conditions import ConditionCase
 from garant.money import format_amount
-from garant.time import HOUR
+from garant.time import DAY, HOUR
 from services.billing.credits.sums import HELD_CREDITS
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
@@ -18,12 +18,14 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import read_summaries
+from services.billing.transfers.batches.store import list_open_batches
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.store import count_to_deduct
 from shared.calendar import local_date
 from shared.conditions.declarations import Finding
 from shared.database import Clock, read_transaction
 
+_MAX_BATCH_OPEN_MS = 3 * DAY
 _CLAIMS = select(HELD_CREDITS.c.entry).filter_by(review="claim")
 _waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
 
@@ -60,6 +62,9 @@ def find_conditions(
             credits, newest = count_to_deduct(connection)
             if credits:  # staff are told again whenever another credit joins them
                 found.append(("credits_to_deduct", ConditionCase(value=credits, stage=newest)))
+        for batch, made_at in list_open_batches(connection).items():
+            if clock() - made_at >= _MAX_BATCH_OPEN_MS:
+                found.append(("batch_open", ConditionCase(subject=batch)))
         if getattr(connector, "name", None) == "stripe":
             sync = describe_sync(connection, clock())
             if sync.problem and sync.state == "following":

@@ -6,7 +6,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 from fastapi import APIRouter
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, select
 
 from garant.client.billing.overview import BlockedInvoices, Dependents, Overview, Reason
 from garant.time import Instant
@@ -17,6 +17,7 @@ from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirme
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.summaries import NextInvoice, Promises, Summaries, read_summaries
+from services.billing.tables import batch_lines
 from shared.database import Clock, read_transaction
 from shared.web.api import Text
 
@@ -56,7 +57,8 @@ def overview_routes(
             now = clock()
             setup = with_chosen_issuer(connection, rules), has_seller(connection, rules)
             found = features.read(connection, now, setup, lambda: read_features(connection, rules, now))
-        return [*found, "connector"] if has_connector else found
+            has_batches = connection.execute(select(batch_lines.c.number).limit(1)).first() is not None
+        return found + ["batches"] * has_batches + ["connector"] * has_connector
 
     return routes
 

@@ -620,6 +620,28 @@ where none has, and NULL where release 0.1.0 did not record that. `checked_at` i
 last asked.
 """
 
+_IS_OPEN = text("state = 'open'")
+batch_lines = Table(
+    "batch_lines",
+    metadata,
+    Column("number", String(30), primary_key=True),
+    Column("batch", String(30), nullable=False, index=True),
+    Column("batch_key", String(200)),
+    Column("account", String(200), nullable=False),
+    Column("subscription", String(200), nullable=False),
+    Column("credit", String(500), nullable=False),
+    Column("currency", String(3), nullable=False),
+    Column("amount", _AMOUNT, nullable=False),
+    Column("text", Text, nullable=False),
+    Column("state", String(20), nullable=False),
+    Column("options", Text),
+    author_column(),
+    Column("made_at", _INSTANT, nullable=False),
+    Index("batch_lines_open", "credit", unique=True, sqlite_where=_IS_OPEN, postgresql_where=_IS_OPEN),
+)
+"""The credits of batches, each with a frozen `amount` and the `number` of its credit note. `state` is open,
+settled or cancelled. The first line of a batch has the `options` of its last download, as JSON."""
+
 credit_links = Table(
     "credit_links",
     metadata,

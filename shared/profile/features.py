@@ -9,7 +9,16 @@ from typing import Literal
 from garant.terms import Terms
 
 Feature = Literal[
-    "uptime", "claims", "tickets", "quotas", "on_premises", "plans", "invoicing", "invoices", "connector"
+    "uptime",
+    "claims",
+    "tickets",
+    "quotas",
+    "on_premises",
+    "plans",
+    "invoicing",
+    "invoices",
+    "connector",
+    "batches",
 ]
 """`invoicing` means that Garant issues the invoices now, and `invoices` that there are or will be any.
 With a `connector`, another billing system reports its deductions itself."""

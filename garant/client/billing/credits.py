@@ -194,6 +194,7 @@ class CreditRecordResponse(BookedCreditResponse):
         description="The reason why the credit is on hold, or null if it is not on hold"
     )
     link: LinkResponse | None
+    batch: str | None = Field(default=None, description="The open batch that has the credit")
     transfer_problem: str | None = Field(
         default=None,
         description="What went wrong in transferring the credit to another billing system, if anything",

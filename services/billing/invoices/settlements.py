@@ -19,6 +19,7 @@ from services.billing.credits.balances import (
     compute_balances,
     without_undone,
 )
+from services.billing.credits.batch_lines import settle_line
 from services.billing.credits.events import read_approved, record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
 from services.billing.credits.search import credit_subscription, read_credit
@@ -26,10 +27,11 @@ from services.billing.credits.write_offs.declines import lower_decline
 from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
-from services.billing.transfers.connectors.registry import READABLE
 from shared.database import Clock, lock_name, write_transaction
 
 _KEY_LENGTH = 600
+_UNREADABLE = ("kafka", "webhook", None)
+"""The systems that cannot be asked what they have invoiced. A restored transfer names no system at first."""
 
 
 def settle_credit(
@@ -90,8 +92,11 @@ def settle_credit(
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
         if is_paid_before and amount != (unpaid := balance.open + balance.claimable):
             raise Conflict(f"{format_amount(unpaid)} is unpaid by now, not {format_amount(amount)}")
+        is_batched = settle_line(connection, credit, amount, document)  # whatever the credit has become since
         # Another system may have deducted it just before it needed a claim again.
-        if balance.is_unclaimed and not (is_paid_before or (document is not None and balance.was_automatic)):
+        if balance.is_unclaimed and not (
+            is_paid_before or is_batched or (document is not None and balance.was_automatic)
+        ):
             raise InvalidRequest(
                 f"{credit} is not claimed; first record the claim with `garant credit claim`"
             )
@@ -103,7 +108,7 @@ def settle_credit(
             if _is_deducted(connection, balance, amount, key, document, is_approved):
                 _close_transfer(connection, key, document, clock())
                 return False
-            if not is_approved:
+            if not (is_approved or is_batched):
                 _check_deducted(amount, balance, ledger, document, _was_sent(connection, balance, key))
             if balance.held:  # the document has deducted the declined part, and not the increase
                 lower_decline(connection, balance, amount, clock())
@@ -196,7 +201,7 @@ def _was_sent(connection: Connection, balance: CreditBalance, reference: str) ->
     """Whether a line with this reference went to a system that cannot be asked what it has invoiced."""
     query = select(credit_transfers).filter_by(reference=reference, credit=balance.credit)
     rows = connection.execute(query)
-    return any(row.system not in READABLE and (row.written is not None or row.unanswered) for row in rows)
+    return any(row.system in _UNREADABLE and (row.written is not None or row.unanswered) for row in rows)
 
 
 def _is_deducted(

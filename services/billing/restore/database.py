@@ -22,6 +22,7 @@ from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_billing_event, decode_credit
 from garant.events.origin import Origin
 from garant.time import Instant
+from services.billing.credits.batch_lines import restore_line
 from services.billing.credits.goodwill import restore_goodwill
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
@@ -194,6 +195,7 @@ def restore_credit_events(
         of_credit = {"subscription": event.subscription, "credit": event.credit}
         connection.execute(insert(unbooked_events).values(sequence=one.sequence, settled_by=by, **of_credit))
         restore_decline(connection, event, one.sequence)
+        restore_line(connection, event)
     return len(lost)
 
 

@@ -58,7 +58,7 @@ from services.billing.transfers.schedule import (
     wait_for_invoice,
     wake_transfers,
 )
-from services.billing.transfers.store import NO_CONNECTOR
+from services.billing.transfers.store import IS_BATCHED, NO_CONNECTOR
 from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.database.queues import select_due
@@ -258,7 +258,7 @@ def transfer_credits(
         if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
             log.warning("billing.transfer.left-behind", reference=transfer.reference, system=transfer.system)
         now = clock()
-        line, ends_at = _credit_line(engine, transfer, zone, now)
+        line, ends_at = credit_line(engine, transfer, zone, now)
         is_ended, wait_ms = ends_at is not None and ends_at <= now, None
         # A transfer that was planned anew meanwhile stays due.
         is_unchanged = c.number == transfer.number, c.amount == transfer.amount
@@ -316,7 +316,7 @@ def _remove_settled(
     with suppress(SystemFailed, SystemUnreachable):  # the next round tries again
         for transfer in transfers:
             beat()
-            line, _ = _credit_line(engine, transfer, zone, clock())
+            line, _ = credit_line(engine, transfer, zone, clock())
             with suppress(CreditWaits):  # a webhook may refuse to change an invoiced line
                 connector.put_on_next_invoice(replace(line, amount=Amount(0)))
             with write_transaction(engine) as connection:
@@ -346,7 +346,7 @@ def ask_before_payout(
     if transfer is None:
         return
     now = clock()
-    line, ends_at = _credit_line(engine, transfer, zone, now)
+    line, ends_at = credit_line(engine, transfer, zone, now)
     try:
         check_payout(engine, connector, line, is_ended=ends_at is not None and ends_at <= now)
     except InvalidRequest:
@@ -363,7 +363,7 @@ def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) ->
             lock_name(lock, f"\0transfer/{listed.reference}")
             with read_transaction(engine) as connection:
                 due = select_due(credit_transfers, clock()).filter_by(number=listed.number)
-                transfer = connection.execute(due).one_or_none()
+                transfer = connection.execute(due.where(~IS_BATCHED)).one_or_none()
             if transfer is not None:
                 yield transfer
 
@@ -432,9 +432,7 @@ def _find_one(connector: Connector, line: CreditLine) -> PlacedCredit | None:
     return placed[0] if placed else None
 
 
-def _credit_line(
-    engine: Engine, transfer: Row[Any], zone: str, now: Instant
-) -> tuple[CreditLine, int | None]:
+def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> tuple[CreditLine, int | None]:
     """The credit as the other system should have it, and when its subscription ends (ms)."""
     with read_transaction(engine) as connection:
         subscription = find_subscription(connection, transfer.subscription)

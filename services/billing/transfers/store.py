@@ -7,14 +7,19 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, and_, bindparam, func, or_, select
 
-from services.billing.tables import credit_transfers, invoices, ledger_entries
+from services.billing.credits.batch_lines import IS_OPEN
+from services.billing.tables import batch_lines, credit_transfers, invoices, ledger_entries
 from services.billing.transfers.payouts import sum_paid_by_hand
 
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector has: only a call of the API settles it."""
-_IS_TO_DEDUCT = and_(credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0)
+IS_BATCHED = select(batch_lines).where(IS_OPEN, batch_lines.c.credit == credit_transfers.c.credit).exists()
+"""Whether an open batch has a transfer's credit. Nobody else is then asked to deduct it."""
+IS_TO_DEDUCT = and_(
+    credit_transfers.c.next_attempt_at.is_not(None), credit_transfers.c.amount > 0, ~IS_BATCHED
+)
 _REFERENCES = select(credit_transfers.c.credit, credit_transfers.c.reference).where(
-    _IS_TO_DEDUCT,
+    IS_TO_DEDUCT,
     credit_transfers.c.subscription.in_(bindparam("ids", expanding=True)),
 )
 
@@ -31,7 +36,9 @@ def list_transfers(
     c = credit_transfers.c
     query = select(credit_transfers).where(c.number > after).order_by(c.number).limit(limit)
     if waiting is not None:
-        is_waiting = and_(c.next_attempt_at.is_not(None), or_(c.amount > 0, c.problem.is_not(None)))
+        is_waiting = and_(
+            c.next_attempt_at.is_not(None), or_(c.amount > 0, c.problem.is_not(None)), ~IS_BATCHED
+        )
         query = query.where(is_waiting if waiting else ~is_waiting)
     if only_problems:
         query = query.where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
@@ -84,7 +91,7 @@ def count_problems(connection: Connection) -> int:
 
 def count_to_deduct(connection: Connection) -> tuple[int, int]:
     """How many credits the other system has still to deduct, and the number of the newest such transfer."""
-    query = select(func.count(), func.max(credit_transfers.c.number)).where(_IS_TO_DEDUCT)
+    query = select(func.count(), func.max(credit_transfers.c.number)).where(IS_TO_DEDUCT)
     count, newest = connection.execute(query).one()
     return count, newest or 0
 

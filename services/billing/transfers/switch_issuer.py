@@ -14,6 +14,7 @@ from services.billing.invoices.schedule import list_uninvoiced_terms
 from services.billing.invoices.store import lock_invoices
 from services.billing.invoices.write_offs import list_to_write_off
 from services.billing.tables import invoice_starts, issuers
+from services.billing.transfers.batches.store import refuse_open_batches
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import list_handed_over, list_transfers
 from shared.calendar import local_date
@@ -44,6 +45,7 @@ def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoic
 
 def _take_over(connection: Connection, today: date, now: int) -> None:
     """Leaves the billing periods that have begun to the other system, so that nobody pays twice."""
+    refuse_open_batches(connection, "first settle or cancel it")
     if handed_over := list_transfers(connection, 0, 1, waiting=True) or list_handed_over(connection):
         raise Conflict(
             f"the other system may have deducted {handed_over[0].credit}; first settle the credits "

@@ -20,6 +20,7 @@ _LINKS = {
     **dict.fromkeys(("account", "subscription", "contact", "statement"), "/customers/{account}"),
     **{kind: f"/{kind}s/{{id}}" for kind in ("invoice", "credit", "target", "ticket")},
     "invoice.resent": "/invoices/{id}/pdf",  # a credit note has no page
+    "batch": "/batches/{id}",
     "seller": "/system/seller",
     "customer_emails": "/system/emails",
     "incident": "/status-page/incidents/{id}",

@@ -387,6 +387,9 @@ if (document.body.dataset.person !== undefined) {
   for (const name of ["dragover", "dragleave", "drop"]) document.addEventListener(name, dropFiles);
   document.addEventListener("paste", pasteFiles);
   document.addEventListener("change", ({ target }) => { if (target.matches("[data-keep-file]")) keepFile(target); });
+  document.addEventListener("change", ({ target }) => {
+    if (target.matches("[data-tick-all]")) for (const box of target.form.querySelectorAll("li [type=checkbox]")) box.checked = target.checked;
+  });
   document.body.addEventListener("htmx:beforeSend", showProgress);
   document.addEventListener("input", (event) => {
     const form = event.target.closest("form[data-keep]");

@@ -173,7 +173,7 @@ class ProposedRevisions(RequestBody):
 class TransferQuery(PageByNumber):
     """The transfers to list."""
 
-    waiting: bool | None = Field(default=None, description="true: only what no issued invoice deducts yet")
+    waiting: bool | None = Field(default=None, description="true: only what no invoice or batch has yet")
     only_problems: bool = Field(default=False, description="true: only what is hindered now")
 
 

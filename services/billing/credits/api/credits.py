@@ -11,6 +11,7 @@ from sqlalchemy import Connection, Engine, Row
 from garant.choices import CreditStatus
 from garant.client.billing.credits import BookedCreditResponse, CreditRecordResponse, LinkResponse
 from services.billing.credits.balances import CreditBalance
+from services.billing.credits.batch_lines import find_open_line
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import list_held_credits
@@ -117,6 +118,7 @@ def _record(
         "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],
         "hold": next((one for one in held if one.credit == credit), None),
         "link": find_link(connection, credit),
+        "batch": (line := find_open_line(connection, credit)) and line.batch,
         "transfer_problem": read_problem(connection, credit),
         "event": read_last_revisions(connection, [credit])[credit],
     }

@@ -1,0 +1,105 @@
+"""`garant credit batch`: credits that another billing system imports as credit notes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.outages.options import yes_option
+from cli.terminal.options import json_option, required_key_option
+from cli.terminal.output import is_interactive, print_rows
+from garant.client import BILLING
+from garant.client.billing import batches
+from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
+
+app = click.Group("batch", help="Export credits to Xero, QuickBooks or CSV, and settle them together.")
+
+
+@app.command("make")
+@click.argument("credits", nargs=-1)
+@required_key_option
+@click.option("--dry-run", is_flag=True, help="Only list the credits.")
+@yes_option
+def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool) -> None:
+    """Freeze CREDITS in a batch; by default the first 500 to deduct that have no caution."""
+    pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH)]
+    while pages[-1].more_after:
+        pages.append(BILLING.call(batches.LIST_CREDITS_TO_BATCH, after=pages[-1].more_after))
+    rows = [one for page in pages for one in page.credits if not credits or one.credit in credits]
+    if unknown := set(credits) - {one.credit for one in rows}:
+        raise click.ClickException(f"{min(unknown)} is not to be deducted, or is in a batch already")
+    chosen = [one for one in rows if credits or not one.caution]
+    chosen = chosen if credits else chosen[:MAX_CREDITS_AT_ONCE]
+    print_rows(rows, ("credit", "amount", "currency", "caution"))
+    click.echo(f"to deduct: {pages[0].count} ({_join(pages[0].totals)}); for this batch: {len(chosen)}")
+    _warn_of_restore(pages[0].restored_at)
+    if not dry_run and (yes or not is_interactive() or click.confirm("Continue?", abort=True)):
+        body = {"key": key, "credits": {one.credit: one.amount for one in chosen}}
+        _report(BILLING.call(batches.MAKE_BATCH, body=body))
+
+
+@app.command("list")
+@click.argument("batch", required=False)
+@json_option
+def list_batches(batch: str | None, as_json: bool) -> None:
+    """List the batches, or the lines of BATCH."""
+    if batch:
+        lines = BILLING.call(batches.GET_BATCH, batch).lines
+        print_rows(lines, ("number", "credit", "amount", "currency", "state"), as_json)
+    else:
+        columns = ("batch", "state", "count", "totals", "made_at", "author")
+        print_rows(
+            BILLING.read_all(batches.LIST_BATCHES), columns, as_json, totals=lambda one: _join(one.totals)
+        )
+
+
+@app.command("download")
+@click.argument("batch")
+@click.option("--format", type=click.Choice(batches.FILE_FORMATS))
+@click.option("--notation", type=click.Choice(batches.NOTATIONS), help="Order of dates, and decimal comma.")
+@click.option("--account-code", help="The account in Xero.")
+@click.option("--tax", help="The name of the tax rate or code.")
+@click.option("--item", help="The product or service in QuickBooks.")
+def download_batch(batch: str, **options: str | None) -> None:
+    """Write BATCH to a file in this folder. Options that you leave out are those of the last download."""
+    details = BILLING.call(batches.GET_BATCH, batch)
+    _warn_of_restore(details.restored_at)
+    body = {name: details.options[name] if value is None else value for name, value in options.items()}
+    file = BILLING.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", body)
+    name = Path(file.headers["Content-Disposition"].split('"')[1]).name
+    Path(name).write_bytes(file.body)
+    click.echo(f"written: {name}. Its amounts exclude tax.")
+
+
+@app.command("settle")
+@click.argument("batch")
+@click.option("--rejected", multiple=True, metavar="NUMBER", help="A credit note that was not imported.")
+def settle_batch(batch: str, rejected: tuple[str, ...]) -> None:
+    """Record that your billing system has imported BATCH."""
+    _report(BILLING.call(batches.SETTLE_BATCH, batch, body={"rejected": rejected}))
+
+
+@app.command("cancel")
+@click.argument("batch")
+@click.option("--reason", required=True, type=click.Choice(["not-imported", "deleted"]))
+def cancel_batch(batch: str, reason: str) -> None:
+    """Return the credits of BATCH to the list.
+
+    Was it imported? Then settle it instead, or first delete its credit notes in your billing system.
+    """
+    _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason}))
+
+
+def _join(totals: dict[str, str]) -> str:
+    return ", ".join(map(" ".join, totals.items())) or "nothing"
+
+
+def _report(batch: batches.BatchResponse) -> None:
+    click.echo(f"{batch.batch} is {batch.state}; credits: {batch.count} ({_join(batch.totals)})")
+
+
+def _warn_of_restore(at: str | None) -> None:
+    if at:
+        advice = "first check that your billing system has no credit notes SLA-... for these credits"
+        click.echo(f"warning: billing was restored at {at}; {advice}", err=True)

@@ -1,0 +1,79 @@
+"""Billing's endpoints and models for batches of credits that another system imports as credit notes."""
+
+from __future__ import annotations
+
+from typing import Annotated, Final, Literal
+
+from garant.client.answer import Answer, Field, StringConstraints
+from garant.client.endpoint import Endpoint
+from garant.client.fields import MoneyText, TimeText
+
+FILE_FORMATS: Final = ("xero", "quickbooks", "csv")
+NOTATIONS: Final = ("dmy", "mdy", "dmy-comma")
+
+_Name = Annotated[str, StringConstraints(strip_whitespace=True, max_length=100, pattern=r"^[^\x00-\x1f]*$")]
+_RESTORED = "The time of a recent restore. The other system may have batches that the restore has lost"
+
+
+class ImportOptions(Answer):
+    """The format of a batch's file, and what its import needs."""
+
+    format: Literal["xero", "quickbooks", "csv"] = "csv"
+    notation: Literal["", "dmy", "mdy", "dmy-comma"] = Field(
+        default="", description="31/12/2026 and 1200.50; 12/31/2026 and 1200.50; or 31/12/2026 and 1200,50"
+    )
+    account_code: _Name = Field(default="", description="The account in Xero")
+    tax: _Name = Field(default="", description="The name of the tax rate or code")
+    item: _Name = Field(default="", description="The product or service in QuickBooks")
+
+
+class _Amount(Answer):
+    credit: str
+    account: str
+    subscription: str
+    amount: MoneyText
+    currency: str
+
+
+class CreditToBatch(_Amount):
+    caution: str | None = Field(
+        description="Why the credit should wait. quiet: it is in a quiet period. sent: a connector has sent "
+        "it to a system. lapses: it is about to be written off. incomplete: revisions are missing"
+    )
+
+
+class CreditsToBatch(Answer):
+    is_available: bool = Field(description="False if Garant issues the invoices, or a connector is set")
+    credits: list[CreditToBatch]
+    count: int
+    totals: dict[str, MoneyText] = Field(description="By currency")
+    more_after: int | None = Field(description="The `after` of the next page")
+    restored_at: TimeText | None = Field(description=_RESTORED)
+
+
+class BatchLine(_Amount):
+    number: str = Field(description="The number of the credit note")
+    state: str
+
+
+class BatchResponse(Answer):
+    batch: str
+    state: str = Field(description="open, settled or cancelled")
+    author: str | None
+    made_at: TimeText
+    count: int
+    totals: dict[str, MoneyText] = Field(description="By currency, without the lines that were left out")
+
+
+class BatchDetails(BatchResponse):
+    lines: list[BatchLine]
+    options: ImportOptions = Field(description="Those of its last download, or else of the latest batch")
+    restored_at: TimeText | None = Field(description=_RESTORED)
+
+
+LIST_CREDITS_TO_BATCH = Endpoint("GET", "/credit-batches/next", CreditsToBatch)
+LIST_BATCHES = Endpoint("GET", "/credit-batches", list[BatchResponse])
+MAKE_BATCH = Endpoint("POST", "/credit-batches", BatchDetails)
+GET_BATCH = Endpoint("GET", "/credit-batches/{batch}", BatchDetails)
+SETTLE_BATCH = Endpoint("POST", "/credit-batches/{batch}/settlement", BatchDetails)
+CANCEL_BATCH = Endpoint("POST", "/credit-batches/{batch}/cancellation", BatchDetails)

@@ -1,0 +1,55 @@
+"""What the ledger must know of batches: a credit with an open line is settled by that line only, and a
+restore brings the lines back."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Connection, Row, insert, literal_column, select, update
+
+from garant.errors import Conflict
+from garant.events import BillingEvent, CreditSettled
+from services.billing.tables import batch_lines, values_of
+
+BATCH = "batch"
+"""The `kind` of a `CreditDecision` that puts a credit into a batch, or with the amount 0 takes it out. Its
+`reason` is the credit note's number, a space, and the credit note's text."""
+IS_OPEN = batch_lines.c.state == literal_column("'open'")
+
+
+def find_open_line(connection: Connection, credit: str) -> Row[Any] | None:
+    """Returns the credit's line in an open batch, if it has one."""
+    return connection.execute(select(batch_lines).filter_by(credit=credit).where(IS_OPEN)).first()
+
+
+def settle_line(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
+    """Marks the line with the credit note `document` as settled, and returns whether there is such a line.
+    Raises Conflict for any other settlement of a credit that is in an open batch."""
+    line = find_open_line(connection, credit)
+    if line is not None and (line.number, line.amount) != (document, amount):
+        raise Conflict(
+            f"{credit} is in the open batch {line.batch}, so your billing system may have a credit note for "
+            "it; first settle or cancel that batch, in the console or with `garant credit batch`"
+        )
+    return _mark_settled(connection, credit, amount, document)
+
+
+def _mark_settled(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
+    of_document = update(batch_lines).filter_by(number=document, credit=credit, amount=amount)
+    unsettled = of_document.where(batch_lines.c.state != "settled")
+    return bool(document and connection.execute(unsettled.values(state="settled")).rowcount)
+
+
+def restore_line(connection: Connection, event: BillingEvent) -> None:
+    """Repeats what a lost `event` did to a batch. This does not wait for the ledger to have the credit
+    again, so that the credit is never offered for a second batch."""
+    if isinstance(event, CreditSettled):
+        _mark_settled(connection, event.credit, event.amount, event.document)
+    elif (decision := event.decision) and decision.kind == BATCH:
+        number, _, text = decision.reason.partition(" ")
+        if decision.amount:
+            line = values_of(event, batch_lines) | {"number": number, "batch": number.rpartition("-")[0]}
+            line |= {"amount": decision.amount, "text": text, "author": decision.author or None}
+            connection.execute(insert(batch_lines).values(**line, made_at=decision.at, state="open"))
+        else:
+            connection.execute(update(batch_lines).filter_by(number=number).values(state="cancelled"))

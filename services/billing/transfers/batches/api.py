@@ -1,0 +1,160 @@
+"""The routes for batches."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Body, Query, Response
+from sqlalchemy import Connection, Engine, Row, func, select, update
+
+from garant.client.billing.batches import BatchDetails, BatchResponse, CreditsToBatch, ImportOptions
+from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
+from garant.errors import Conflict
+from garant.money import parse_amount
+from garant.time import DAY
+from services.billing.credits.quiet_period import find_quiet_periods
+from services.billing.credits.write_offs.owed import read_owed
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.store import with_chosen_issuer
+from services.billing.customers.store import list_names
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import batch_lines, credit_transfers, restores
+from services.billing.transfers.batches.files import write_file
+from services.billing.transfers.batches.store import (
+    cancel_batch,
+    make_batch,
+    read_balances,
+    read_lines,
+    settle_batch,
+)
+from services.billing.transfers.store import IS_TO_DEDUCT, NO_CONNECTOR
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.billing.batches import CancelBatch, MakeBatch, SettleBatch
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage, PageById
+
+_RESTORE_WARNING_MS = 31 * DAY
+_line, _transfer = batch_lines.c, credit_transfers.c
+
+
+def credit_batch_routes(
+    engine: Engine, rules: InvoicingRules, clock: Clock, *, has_connector: bool
+) -> APIRouter:
+    """Builds the routes. With a connector no batch is made, but an earlier one can still be finished."""
+    routes = APIRouter(prefix="/credit-batches", tags=["credits"])
+
+    def is_available(connection: Connection) -> bool:
+        return with_chosen_issuer(connection, rules).credits_only and not has_connector
+
+    def find_restore(connection: Connection) -> int | None:
+        at = restores.c.restored_at
+        return connection.scalar(select(func.max(at)).where(at > clock() - _RESTORE_WARNING_MS))
+
+    def add_cautions(connection: Connection, transfers: Sequence[Row[Any]]) -> Iterator[dict[str, Any]]:
+        ids, today = sorted({one.subscription for one in transfers}), local_date(clock(), rules.zone)
+        balances = read_balances(connection, [one.credit for one in transfers])
+        quiet = find_quiet_periods(connection, ids, rules.quiet_minutes, clock())
+        ended = {id for id, one in read_subscriptions(connection, ids).items() if not one.runs_on(today)}
+        for transfer in transfers:
+            balance = balances[transfer.credit]
+            may_lapse = balance.forfeits and transfer.subscription in ended
+            cautions = {
+                "incomplete": balance.incomplete,
+                "sent": transfer.system not in (None, NO_CONNECTOR) or transfer.written,
+                "lapses": may_lapse and transfer.amount > read_owed(connection, balance),
+                "quiet": transfer.subscription in quiet,
+            }
+            yield transfer._asdict() | {"caution": next(filter(cautions.get, cautions), None)}
+
+    @routes.get("/next", response_model=CreditsToBatch)
+    def list_credits(after: Annotated[int, Query(ge=0, lt=2**63)] = 0) -> dict[str, Any]:
+        """Lists as many credits to deduct as fit into a batch, with the totals of all that are in none."""
+        with read_transaction(engine) as connection:
+            is_listed = IS_TO_DEDUCT & (available := is_available(connection))
+            every = connection.execute(select(credit_transfers).where(is_listed).order_by("number")).all()
+            rest = [one for one in every if one.number > after]
+            shown = rest[:MAX_CREDITS_AT_ONCE]
+            return {
+                "is_available": available,
+                "credits": list(add_cautions(connection, shown)),
+                "count": len(every),
+                "totals": _add_up(every),
+                "more_after": shown[-1].number if len(rest) > len(shown) else None,
+                "restored_at": find_restore(connection),
+            }
+
+    @routes.get("", responses=PAGED, response_model=list[BatchResponse])
+    def list_batches(page: Annotated[PageById, Query()], cut: CutPage) -> list[dict[str, Any]]:
+        """Lists the batches, those of the latest day first."""
+        ids = select(_line.batch).distinct().order_by(_line.batch.desc()).limit(page.limit + 1)
+        with read_transaction(engine) as connection:
+            found = connection.scalars(ids.where(_line.batch < page.after) if page.after else ids).all()
+            return [_describe(read_lines(connection, batch)) for batch in cut(found, page, str)]
+
+    @routes.post("", status_code=201, response_model=BatchDetails)
+    def make(body: MakeBatch, response: Response) -> dict[str, Any]:
+        """Freezes credits in a batch. If an amount has changed, no batch is made (409)."""
+        with read_transaction(engine) as connection:
+            if not is_available(connection):
+                raise Conflict("batches need another system that issues the invoices, and no connector")
+        credits = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
+        return answer(*make_batch(engine, credits, body.key, rules.zone, clock), response)
+
+    def answer(batch: str, has_changed: bool, response: Response) -> dict[str, Any]:
+        response.status_code = 201 if has_changed else 200
+        return show(batch)
+
+    @routes.get("/{batch}", response_model=BatchDetails)
+    def show(batch: AnyId) -> dict[str, Any]:
+        """Shows a batch with its lines."""
+        last = select(_line.options).where(_line.options.is_not(None)).order_by(_line.made_at.desc()).limit(1)
+        with read_transaction(engine) as connection:
+            lines = read_lines(connection, batch)
+            options = ImportOptions.model_validate_json(lines[0].options or connection.scalar(last) or "{}")
+            return _describe(lines) | {"options": options, "restored_at": find_restore(connection)}
+
+    @routes.post("/{batch}/downloads", response_class=Response)
+    def download(batch: AnyId, options: Annotated[ImportOptions, Body()]) -> Response:
+        """Returns the batch as a file, without its cancelled lines, and remembers the options."""
+        with write_transaction(engine) as connection:
+            if not (lines := [one for one in read_lines(connection, batch) if one.state != "cancelled"]):
+                raise Conflict(f"{batch} is cancelled and must not be imported; make a new batch")
+            names = dict(list_names(connection, {one.account for one in lines}, limit=None))
+            name, content = write_file(lines, names, local_date(lines[0].made_at, rules.zone), options)
+            remember = update(batch_lines).filter_by(number=f"{batch}-001")
+            connection.execute(remember.values(options=options.model_dump_json()))
+        headers = {"Content-Disposition": f'attachment; filename="{name}"'}
+        return Response(content, 200, headers, "text/csv" if name.endswith(".csv") else "application/zip")
+
+    @routes.post("/{batch}/settlement", status_code=201, response_model=BatchDetails)
+    def settle(batch: AnyId, body: SettleBatch, response: Response) -> dict[str, Any]:
+        """Books each line as deducted by its credit note. A repeat finishes what was interrupted."""
+        return answer(batch, settle_batch(engine, batch, clock, body.rejected), response)
+
+    @routes.post("/{batch}/cancellation", status_code=201, response_model=BatchDetails)
+    def cancel(batch: AnyId, _body: CancelBatch, response: Response) -> dict[str, Any]:
+        """Returns the credits of a batch to the list. A batch that stays imported must be settled instead."""
+        return answer(batch, cancel_batch(engine, batch, clock), response)
+
+    return routes
+
+
+def _add_up(rows: Sequence[Row[Any]]) -> dict[str, int]:
+    totals = Counter[str]()
+    for row in rows:
+        totals[row.currency] += row.amount
+    return dict(sorted(totals.items()))
+
+
+def _describe(lines: Sequence[Row[Any]]) -> dict[str, Any]:
+    valid = [one for one in lines if one.state != "cancelled"] or lines
+    state = "open" if any(one.state == "open" for one in lines) else valid[0].state
+    return lines[0]._asdict() | {
+        "state": state,
+        "count": len(valid),
+        "totals": _add_up(valid),
+        "lines": lines,
+    }

@@ -1,0 +1,77 @@
+"""Writes a batch as the file that Xero or QuickBooks Online imports as credit notes, or as plain CSV.
+docs/reference/outside-systems.md names the sources of the columns, signs and limits."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections.abc import Mapping, Sequence
+from datetime import date
+from typing import Any
+from zipfile import ZipFile, ZipInfo
+
+from sqlalchemy import Row
+
+from garant.client.billing.batches import ImportOptions
+from garant.errors import InvalidRequest
+from garant.money import format_amount
+from shared.user_input.sheets.spreadsheet_output import as_text_cell
+
+_COLUMNS = {
+    "xero": "*ContactName=customer EmailAddress POAddressLine1 POAddressLine2 POAddressLine3 POAddressLine4 "
+    "POCity PORegion POPostalCode POCountry *InvoiceNumber=number Reference=credit *InvoiceDate=date "
+    "*DueDate=date InventoryItemCode *Description=text *Quantity=quantity *UnitAmount=amount Discount "
+    "*AccountCode=account_code *TaxType=tax TrackingName1 TrackingOption1 TrackingName2 TrackingOption2 "
+    "Currency=currency BrandingTheme",
+    "quickbooks": "*CreditMemoNo=number *Customer=customer *CreditMemoDate=date Memo=credit "
+    "Item(Product/Service)=item ItemDescription=text ItemQuantity=quantity ItemRate=amount "
+    "*ItemAmount=amount *ItemTaxCode=tax Currency=currency",
+    "csv": "number=number date=date account=account customer=customer subscription=subscription "
+    "credit=credit text=text amount=amount currency=currency",
+}
+"""The headings of each format, each with the value that its column gets. The other columns stay empty."""
+_REQUIRED = {"xero": ("notation", "account_code", "tax"), "quickbooks": ("notation",), "csv": ()}
+_MAX_QUICKBOOKS_NOTES = 100
+_FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
+
+
+def write_file(
+    lines: Sequence[Row[Any]], names: Mapping[str, str], day: date, options: ImportOptions
+) -> tuple[str, bytes]:
+    """Returns the name and content of the file. What is too long for one import comes as a ZIP of several
+    files. `names` has the customers' names by account. Raises InvalidRequest for what an import lacks."""
+    if missing := [name for name in _REQUIRED[options.format] if not getattr(options, name)]:
+        raise InvalidRequest(f"this format needs: {', '.join(missing).replace('_', ' ')}")
+    if options.format != "csv" and (nameless := sorted({one.account for one in lines} - names.keys())):
+        raise InvalidRequest(
+            f"the import finds customers by name, and these have none: {', '.join(nameless[:20])}. Enter the "
+            "names in the console, or with `garant customer put`, and download again"
+        )
+    name, size = f"{lines[0].batch}-{options.format}", _MAX_QUICKBOOKS_NOTES
+    if options.format != "quickbooks" or len(lines) <= size:
+        return f"{name}.csv", _write_csv(lines, names, day, options)
+    with ZipFile(content := io.BytesIO(), "w") as archive:
+        for part, start in enumerate(range(0, len(lines), size), 1):
+            rows = _write_csv(lines[start : start + size], names, day, options)
+            archive.writestr(ZipInfo(f"{name}-{part}.csv"), rows)
+    return f"{name}.zip", content.getvalue()
+
+
+def _write_csv(lines: Sequence[Row[Any]], names: Mapping[str, str], day: date, how: ImportOptions) -> bytes:
+    columns = [column.partition("=") for column in _COLUMNS[how.format].split()]
+    is_plain, writer = how.format == "csv", csv.writer(text := io.StringIO())
+    dated = f"{day:%F}" if is_plain else f"{day:%m/%d/%Y}" if how.notation == "mdy" else f"{day:%d/%m/%Y}"
+    writer.writerow(heading for heading, _, _ in columns)
+    for line in lines:
+        texts = line._asdict() | how.model_dump() | {"customer": names.get(line.account)}
+        amount = format_amount(-line.amount if how.format == "xero" else line.amount)
+        amount = amount.replace(".", ",") if how.notation == "dmy-comma" and not is_plain else amount
+        own = {"amount": amount, "date": dated, "quantity": "1"}
+        writer.writerow(own.get(key) or _guard(texts.get(key) or "", is_plain) for _, _, key in columns)
+    return text.getvalue().encode("utf-8-sig" if is_plain else "utf-8")
+
+
+def _guard(text: str, is_plain: bool) -> str:
+    """An import keeps the apostrophe, so there only a formula gets one, and not an account code like 090."""
+    return as_text_cell(text) if is_plain else f"'{text}" if _FORMULA.match(text) else text

@@ -1,0 +1,107 @@
+"""Batches of credits that staff import into their billing system as credit notes, and settle together."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from fastapi.responses import Response
+
+from garant.client.billing import batches
+from services.console.pages.forms import name_choices
+from services.console.pages.paging import cut_page
+from services.console.people import Role
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Screen
+
+SCREEN = Screen("batches", position=7, shortcut="", parent="credits", needs="batches")
+
+_MAX_SHOWN = 20
+
+
+@SCREEN.get()
+def show(request: StaffRequest, after: str = "") -> Response:
+    """The batches, the latest first."""
+    found = request.billing.call(batches.LIST_BATCHES, after=after, limit=_MAX_SHOWN + 1)
+    found, more = cut_page(found, _MAX_SHOWN, lambda last: {"after": last.batch})
+    return request.render("list.html", batches=found, more=more, is_first_page=not after)
+
+
+@SCREEN.get("/new")
+def show_new(request: StaffRequest, after: int = 0) -> Response:
+    """The credits to choose for a batch."""
+    waiting = request.billing.call(batches.LIST_CREDITS_TO_BATCH, after=after)
+    request.customers.read_names(one.account for one in waiting.credits)
+    return request.render("new.html", waiting=waiting, after=after)
+
+
+@SCREEN.post("/new", Role.BILLING)
+def make(request: StaffRequest, after: int = 0) -> Response:
+    """Makes a batch of the chosen credits, if their amounts are still those that the person saw."""
+    if credits := _read_ticked(request):
+        with request.form.sending():
+            made = request.billing.call(
+                batches.MAKE_BATCH, body={"key": request.form.key, "credits": credits}
+            )
+            return _go_to(request, made, "batch_made")
+    request.form.refuse("", "none_chosen")
+    return show_new(request, after)
+
+
+@SCREEN.get("/{batch}")
+def show_batch(request: StaffRequest, batch: str) -> Response:
+    """A batch with its lines, and the steps that are left."""
+    details = request.billing.call(batches.GET_BATCH, batch)
+    request.customers.read_names(one.account for one in details.lines)
+    formats = name_choices(request.locale, "format", batches.FILE_FORMATS)
+    notations = name_choices(request.locale, "notation", batches.NOTATIONS)
+    return request.render("batch.html", batch=details, formats=formats, notations=notations)
+
+
+@SCREEN.post("/{batch}/download", Role.BILLING)
+def download(request: StaffRequest, batch: str) -> Response:
+    """The batch as a file."""
+    form = request.form
+    chosen = form.choice("format", batches.FILE_FORMATS)
+    options: dict[str, Any] = {"format": chosen, "item": form.line("item", 100, required=False)}
+    options |= {name: form.line(name, 100, required=chosen == "xero") for name in ("account_code", "tax")}
+    options["notation"] = form.line("notation", required=chosen != "csv")
+    if not form.errors:
+        with form.sending():
+            file = request.billing.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", options)
+            headers = {name: file.headers[name] for name in ("Content-Disposition", "Content-Type")}
+            return Response(file.body, headers=headers)
+    return show_batch(request, batch)
+
+
+@SCREEN.post("/{batch}/settle", Role.BILLING)
+def settle(request: StaffRequest, batch: str) -> Response:
+    """Settles the batch, without the lines that were ticked as rejected."""
+    with request.form.sending():
+        settled = request.billing.call(
+            batches.SETTLE_BATCH, batch, body={"rejected": [*_read_ticked(request)]}
+        )
+        return _go_to(request, settled, f"batch_{settled.state}")
+    return show_batch(request, batch)
+
+
+@SCREEN.post("/{batch}/cancel", Role.BILLING)
+def cancel(request: StaffRequest, batch: str) -> Response:
+    """Cancels the batch, or settles it if the other system keeps its credit notes."""
+    reason = request.form.choice("reason", ("not-imported", "deleted", "imported"))
+    if reason == "imported":
+        return settle(request, batch)
+    if reason:
+        with request.form.sending():
+            cancelled = request.billing.call(batches.CANCEL_BATCH, batch, body={"reason": reason})
+            return _go_to(request, cancelled, "batch_cancelled")
+    return show_batch(request, batch)
+
+
+def _read_ticked(request: RequestContext) -> dict[str, str]:
+    values = request.form.values.items()
+    return {name.removeprefix("row:"): value for name, value in values if name.startswith("row:")}
+
+
+def _go_to(request: RequestContext, batch: batches.BatchResponse, notice: str) -> Response:
+    request.announce("credits")
+    return request.redirect(f"/batches/{batch.batch}", request.locale.text(notice))

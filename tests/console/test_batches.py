@@ -1,0 +1,123 @@
+"""Batches in the console and with the command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from msgspec import structs
+from playwright.sync_api import Browser, expect
+
+from garant.client import BILLING
+from garant.time import HOUR
+from services.billing.api import build_api
+from services.billing.transfers.jobs import plan_transfers
+from tests.billing.helper import CREDIT, RULES, Billing, billing_database, credit
+from tests.commands.helper import TOKEN, garant, garant_json, run, serve_api
+from tests.console.conftest import StartConsole, find_accessibility_problems
+from tests.console.test_invoices import open_page, others_away
+from tests.console.test_unused_fields import Form
+from tests.console.test_unused_fields import console as console
+from tests.databases import SetClock
+
+DAYS = [{"date": "2025-11-01", "price": "1200.00", "term_days": 365}]
+CALCULATION = {"rule": "started-day", "down_ms": 14_400_000, "days": DAYS, "exact": "240/73"}
+
+
+@pytest.fixture
+def billing(tmp_path: Path) -> Iterator[Billing]:
+    """Three customers with a credit each. The last credit is in its quiet period."""
+    with billing_database("sqlite", tmp_path) as engine:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        rules = structs.replace(RULES, credits_only=True, quiet_minutes=15)
+        with serve_api(build_api(engine, rules, TOKEN, billing.clock, list, list), "billing"):
+            for number, currency in enumerate(("CHF", "EUR", "CHF"), 1):
+                billing.clock.now += HOUR
+                same = {"subscription": f"S-{number}", "account": f"A-{number}", "currency": currency}
+                billing.start(**same)
+                billing.book(credit(f"{number}00.00", **same, **CALCULATION))
+                BILLING.put(f"/customers/A-{number}", {"name": f"Customer {number}"})
+            plan_transfers(engine, billing.clock)
+            yield billing
+
+
+def test_staff_make_download_and_settle_a_batch(browser: Browser, start_console: StartConsole, billing):
+    with others_away() as others:
+        kafka = others["GARANT_SLA_URL"].removeprefix("http://")
+        page = open_page(browser, start_console(**others, GARANT_KAFKA_BOOTSTRAP=kafka), "/batches/new")
+        expect(page.get_by_text("3 credits · CHF 400.00 · EUR 200.00")).to_be_visible()
+        expect(page.locator(".list :checked")).to_have_count(2)
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("Select all").check()
+        billing.book(credit("10.00", total="110.00", revision=2, **CALCULATION))
+        page.get_by_role("button", name="Create batch").click()
+        expect(page.get_by_role("alert")).to_contain_text(f"{CREDIT} has changed")
+        expect(page.get_by_text("CHF 110.00")).to_be_visible()
+        page.get_by_role("button", name="Create batch").click()
+        page.get_by_label("File for").select_option("xero")
+        page.get_by_role("button", name="Download").click()
+        expect(page.get_by_role("alert")).to_have_count(3)
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("Dates and amounts").select_option("dmy")
+        page.get_by_label("Tax rate").fill("No VAT")
+        page.get_by_label("Account code").fill("200")
+        with page.expect_download() as download:
+            page.get_by_role("button", name="Download").click()
+        assert ",1,-110.00,,200,No VAT," in Path(download.value.path()).read_text()
+        page.goto(f"/credits/{CREDIT}")
+        expect(page.locator("#settle")).to_have_count(0)
+        page.get_by_role("link", name="SLA-").click()
+        page.get_by_label("Customer 2").check()
+        page.get_by_role("button", name="Settle batch").click()
+        expect(page.get_by_text("2 credits · CHF 410.00")).to_be_visible()
+        assert [billing.open_amounts(one).popitem()[1] for one in ("S-1", "S-2")] == ["0.00", "200.00"]
+        for answer, notice, left in (("deleted", "cancelled", "200.00"), ("imported", "settled", "0.00")):
+            page.goto("/batches/new")
+            page.get_by_role("button", name="Create batch").click()
+            page.get_by_text("Cancel batch").click()
+            page.get_by_label("Was the batch imported?").select_option(answer)
+            page.get_by_role("button", name="Confirm").click()
+            expect(page.get_by_text(f"Batch {notice}.")).to_be_visible()
+            assert billing.open_amounts("S-2").popitem()[1] == left
+        page.get_by_role("link", name="Batches").click()
+        expect(page.locator(".list li")).to_have_count(3)
+        page.close()
+
+
+@pytest.fixture
+def sla_away(monkeypatch) -> Iterator[None]:
+    with others_away() as others:
+        monkeypatch.setenv("GARANT_SLA_URL", others["GARANT_SLA_URL"])
+        yield
+
+
+def test_the_credits_to_deduct_lead_to_a_batch_and_the_first_batch_brings_the_tab(console, sla_away):
+    billing = Billing(console.billing, SetClock("2026-01-15T12:00:00.000Z"))
+    billing.start()
+    billing.book(credit("30.00"))
+    plan_transfers(billing.engine, billing.clock)
+    page = console.get("/invoices").text
+    assert ('href="/batches/new"' in page, 'href="/batches"' in page) == (True, False)
+    form = Form(console.get("/batches/new"))
+    assert len({form.send(console).headers["location"] for _ in range(2)}) == 1
+    assert 'href="/batches"' in console.get("/invoices").text
+
+
+def test_the_command_makes_downloads_cancels_and_settles(billing, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert "for this batch: 2" in garant("credit batch make --key january --dry-run")
+    assert garant_json("credit batch list") == []
+    for _ in range(2):
+        assert "is open; credits: 2 (CHF 100.00, EUR 200.00)" in garant("credit batch make --key january")
+    (batch,) = (one["batch"] for one in garant_json("credit batch list"))
+    garant(f"credit batch download {batch} --format quickbooks --notation mdy")
+    (file := tmp_path / f"{batch}-quickbooks.csv").unlink()
+    garant(f"credit batch download {batch}")
+    assert f"{batch}-002,Customer 2,01/15/2026," in file.read_text()
+    assert run(f"credit batch cancel {batch}").exit_code == 2
+    assert "is settled; credits: 1" in garant(f"credit batch settle {batch} --rejected {batch}-002")
+    assert [one["state"] for one in garant_json(f"credit batch list {batch}")] == ["settled", "cancelled"]
+    assert "is in a batch already" in run(f"credit batch make {CREDIT} --key again").output
+    other = garant("credit batch make S-3/uptime/2025-11 --key again").splitlines()[-1].split()[0]
+    assert "is cancelled" in garant(f"credit batch cancel {other} --reason not-imported")
