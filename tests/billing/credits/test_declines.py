@@ -144,7 +144,7 @@ def test_a_claim_awaits_approval_again_once_its_decline_is_taken_back(billing):
 
 
 @ON_BOTH
-def test_a_decline_ends_the_review_of_the_customers_figures(billing):
+def test_a_decline_or_a_payout_ends_the_review_of_the_customers_figures(billing):
     billing.start()
     billing.book(credit("50.00"))
     review = {"entry": balance(billing).number, "reason": "unmeasured"}
@@ -153,6 +153,8 @@ def test_a_decline_ends_the_review_of_the_customers_figures(billing):
     for step, held in ((billing.decline, []), (billing.reinstate, [CREDIT])):
         step()
         assert billing.read(read_credit_reviews, "A-1", date.min).held == held
+    billing.settle(CREDIT, "50.00")
+    assert billing.read(read_credit_reviews, "A-1", date.min).held == []
 
 
 def test_a_forfeited_part_is_not_paid_in_place_of_the_declined_part(billing):

@@ -8,7 +8,6 @@ from sqlalchemy import Connection, select
 
 from garant.client.billing.credits import CreditReviews
 from services.billing.credits.sums import UNCLAIMED_CREDITS, UNDER_REVIEW, is_expired, sum_open
-from services.billing.credits.write_offs.entries import IS_DECLINE
 from services.billing.tables import ledger_entries, releases, subscriptions, unconfirmed_credits
 
 _MAX_REVIEWS = 200
@@ -22,11 +21,11 @@ def read_credit_reviews(connection: Connection, account: str, today: date) -> Cr
     own = select(subscriptions.c.subscription).filter_by(account=account)
     reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
     held = [review.credit for review in reviews if review.reason in ("unconfirmed", "unmeasured")]
-    if held:  # nobody can release a credit that is declined or expired, so its review would never end
+    if held:  # nobody can release a credit that is declined, settled or expired, so its review would never end
         unclaimed = UNCLAIMED_CREDITS.c.credit
         expired = set(connection.scalars(select(unclaimed).where(unclaimed.in_(held), is_expired(today))))
-        declined = entry.credit.in_(held), IS_DECLINE, sum_open(entry.subscription, entry.credit) == 0
-        closed = expired.union(connection.scalars(select(entry.credit).where(*declined)))
+        ended = entry.kind == "settlement", sum_open(entry.subscription, entry.credit) == 0  # or a decline
+        closed = expired.union(connection.scalars(select(entry.credit).where(entry.credit.in_(held), *ended)))
         held = [credit for credit in held if credit not in closed]
     query = (
         select(entry.credit)
