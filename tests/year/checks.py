@@ -5,17 +5,21 @@ repeated until it passes, so it must change nothing.
 """
 
 import re
+from collections import Counter
+from datetime import timedelta
 from decimal import Decimal
+from urllib.parse import urlencode
 
 from garant.client import BILLING, STATUS, SUPPORT
-from tests.oracle.clock import dates, month_first
+from tests.oracle.clock import dates, later, month_first
 from tests.oracle.periods import period_named
 from tests.year.expected import Budget, first_day, forecast_budget, measured_ms
-from tests.year.installation import contact_address, page_text, pdf_text, to_ms
+from tests.year.installation import contact_address, local_time, page_text, pdf_text, to_ms
 from tests.year.journal_oracle import judged_figures
-from tests.year.story import APOLOGY, CUSTOMERS
+from tests.year.story import APOLOGY, CUSTOMERS, STARTS_AT
 
 _FIGURES = ("window_ms", "excluded_ms", "unmeasured_ms", "down_ms", "uptime_percent", "met")
+_MOVEMENTS = ("granted", "goodwill", "revised", "deducted", "paid_out", "declined", "expired", "written_off")
 _WITH_VAT = Decimal("1.081")
 _STATUS_WORDS = {
     "held": {"console": "On hold", "portal": "Being reviewed"},
@@ -219,6 +223,49 @@ def _check_report(installation, expected):
     assert re.findall(r"Goodwill (CHF \S+)", totals) == ([_money(given)] if given else [])
 
 
+def _check_roll_forward(installation, expected):
+    """Each month deducts what its invoices and credit notes did, opens as the month before closed, and keeps
+    the figures that it had at earlier stops. The last one closes with the balances of the story's credits."""
+    deducted = Counter()
+    for deductions in expected.deductions.values():
+        for day, amount in deductions.items():
+            deducted[month_first(day)] += amount
+    for note in BILLING.get_all("/credit-notes"):
+        deducted[first_day(note["issued_on"][:7])] += Decimal(expected.credit_notes[note["account"]])
+    documents = {one["number"] for path in ("/invoices", "/credit-notes") for one in BILLING.get_all(path)}
+    month, today, closing = month_first(local_time(STARTS_AT).date()), installation.now.date(), 0
+    while month <= today:
+        days = {"from": str(month), "to": str(later(month, 1) - timedelta(days=1))}
+        report = BILLING.get("/roll-forward", figure="deducted", **days)
+        sums = Counter(
+            {name: Decimal(amount) for name, amount in report["currencies"].get("CHF", {}).items()}
+        )
+        assert (sums["opening"], -sums["deducted"]) == (closing, deducted[month]), month
+        assert {row["document"] for row in report["rows"]} <= documents
+        closing = sums["opening"] + sum(sums[name] for name in _MOVEMENTS)
+        assert closing == sums["closing"] == sums["open"] + sums["held"] + sums["unclaimed"], month
+        assert report["is_provisional"] == (month == month_first(today))
+        fixed = {name: sums[name] for name in (*_MOVEMENTS, "open", "held", "unclaimed")}
+        assert report["is_provisional"] or expected.roll_forwards.setdefault(month, fixed) == fixed, month
+        month = later(month, 1)
+    totals = Counter()
+    for credit in expected.credits.values():
+        totals[credit.status] += credit.total
+    approved = totals["open"] + totals["deducted"] + totals["overpaid"] - deducted.total()
+    assert [sums[name] for name in ("open", "held", "unclaimed")] == [
+        approved,
+        totals["held"],
+        totals["claimable"],
+    ]
+    in_service = [account for account, customer in CUSTOMERS.items() if today < customer.ends_on]
+    assert sums["expected"] == sum(
+        Decimal(forecast_budget(installation, one).expected_credit) for one in in_service
+    )
+    if report["currencies"]:
+        page = installation.console().open_page(f"/reports/roll-forward?{urlencode(days)}")
+        assert _money(abs(closing)) in _part(page, "figure-closing")
+
+
 def _check_budgets(installation, expected):
     """The API, the console and the portal forecast what the oracle would close the period with."""
     installation.oracle.read_journal()
@@ -318,6 +365,7 @@ CHECKS = (
     _check_other_emails,
     _check_report,
     _check_budgets,
+    _check_roll_forward,
     _check_public_page,
     _check_console,
     _check_portal,

@@ -58,6 +58,8 @@ class Expected:
         self.deductions = {account: {} for account in CUSTOMERS}
         """What each invoice deducts, by account and the first day of its billing period."""
         self.credit_notes = {}
+        self.roll_forwards = {}
+        """The figures of each month's roll-forward when it was first seen after the month's end."""
 
     def arrive_at(self, stop):
         """Takes over what the story says about `stop`."""
