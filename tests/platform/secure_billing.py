@@ -35,7 +35,7 @@ class SecureBilling(Installation):
         settings = {
             "GARANT_BILLING_INVOICED_BY": invoiced_by,
             "GARANT_BILLING_ISSUE_EVERY_S": "0.2",
-            "GARANT_KAFKA_SESSION_S": "6",  # the group waits so long for the member that was killed
+            "GARANT_KAFKA_SESSION_S": "4",  # the group waits so long for the member that was killed
         }
         with patch.dict(os.environ, settings):
             self.start("billing")
