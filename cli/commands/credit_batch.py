@@ -65,7 +65,9 @@ def download_batch(batch: str, **options: str | None) -> None:
     """Write BATCH to a file in this folder. Options that you leave out are those of the last download."""
     details = BILLING.call(batches.GET_BATCH, batch)
     _warn_of_restore(details.restored_at)
-    body = {name: details.options[name] if value is None else value for name, value in options.items()}
+    body = {
+        name: getattr(details.options, name) if value is None else value for name, value in options.items()
+    }
     file = BILLING.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", body)
     name = Path(file.headers["Content-Disposition"].split('"')[1]).name
     Path(name).write_bytes(file.body)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Final, Literal
 
-from garant.client.answer import Answer, Field, StringConstraints
+from garant.client.answer import Answer, ConfigDict, Field, StringConstraints
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, TimeText
 
@@ -17,6 +17,8 @@ _RESTORED = "The time of a recent restore. The other system may have batches tha
 
 class ImportOptions(Answer):
     """The format of a batch's file, and what its import needs."""
+
+    model_config = ConfigDict(extra="forbid")
 
     format: Literal["xero", "quickbooks", "csv"] = "csv"
     notation: Literal["", "dmy", "mdy", "dmy-comma"] = Field(

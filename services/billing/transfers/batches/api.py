@@ -49,7 +49,7 @@ def credit_batch_routes(
     def is_available(connection: Connection) -> bool:
         return with_chosen_issuer(connection, rules).credits_only and not has_connector
 
-    def find_restore(connection: Connection) -> int | None:
+    def find_restore(connection: Connection) -> Any:
         at = restores.c.restored_at
         return connection.scalar(select(func.max(at)).where(at > clock() - _RESTORE_WARNING_MS))
 
