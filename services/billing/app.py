@@ -63,6 +63,7 @@ from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.registry import open_connector
 from services.billing.transfers.connectors.upserting import Upserting
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
+from services.billing.transfers.schedule import update_transfers
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -284,6 +285,8 @@ async def _transfer_credits(
         await asyncio.sleep(every_s)
     async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
         await asyncio.sleep(every_s if rules().quiet_minutes else 0)  # see `_issue_invoices`
+        if isinstance(connector, Upserting):  # it sends each open line again
+            await asyncio.to_thread(update_transfers, engine, next_attempt_at=clock())
         await run_queue(work, beat, lambda: asyncio.sleep(rules.settings().issue_every_s))
 
 
