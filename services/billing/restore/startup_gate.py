@@ -24,7 +24,7 @@ _WAIT_S = 30.0
 """How long a request waits for the comparison."""
 _MOVES_MONEY = re.compile(
     r"/invoices(/.*)?|/lost-.*|/seller/issuer|/invoice-hold/.*"
-    r"|/(credit-batches|declines|goodwill|settlements|releases).*"
+    r"|/(credit-batches|declines|goodwill|paid-before|settlements|releases).*"
     r"|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
 )
 _ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/seller/issuer|/subscriptions/.*/final-invoice")
