@@ -49,11 +49,11 @@ class History:
         vendor, chance, key = self.vendor, self.chance, str(self.chance.random())
         id = chance.choice(SUBSCRIPTIONS)
         credit = chance.choice([one.credit for one in self.balances()] or [f"{id}/uptime/2025-11"])
-        total = chance.choice((0, 100_00, 200_00, 300_00, 700_00))
+        total = chance.choice((0, 0, 100_00, 200_00, 300_00, 700_00))
         end = chance.choice((None, str(self.today()), str(self.today() - timedelta(days=6))))
         actions = [
             *[lambda: vendor.grant(total, chance.choice(PERIODS), id, **self.conditions[id])] * 5,
-            *[lambda: vendor.work(1, chance.choice((MINUTE, 20 * MINUTE)))] * 4,
+            *[lambda: vendor.work(*chance.choice(((1, MINUTE), (3, 20 * MINUTE))))] * 5,
             *[self.close_day] * 3,
             *[lambda: vendor.release(credit, key)] * 2,
             lambda: vendor.claim(credit, key, reason=chance.choice((None, "An old customer"))),
@@ -155,7 +155,7 @@ def test_an_upserting_consumer_deducts_exactly_what_is_owed(billing, seed, resto
     for _ in range(2):
         consumer.settle(vendor)
         history.release_all()
-        vendor.work()
+        vendor.work(2, 4 * DAY)  # a forfeited credit is written off after a week
         consumer.invoice()
     assert not consumer.invoiced.keys() - consumer.settled
     assert consumer.deducted() == history.owed()

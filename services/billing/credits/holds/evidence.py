@@ -21,7 +21,7 @@ def read_credit_reviews(connection: Connection, account: str, today: date) -> Cr
     own = select(subscriptions.c.subscription).filter_by(account=account)
     reviews = connection.execute(UNDER_REVIEW.where(entry.subscription.in_(own)).order_by(entry.sequence))
     held = [review.credit for review in reviews if review.reason in ("unconfirmed", "unmeasured")]
-    if held:  # nobody can release a credit that is declined, settled or expired, so its review would never end
+    if held:  # nobody can release a declined, settled or expired credit, so its review would never end
         unclaimed = UNCLAIMED_CREDITS.c.credit
         expired = set(connection.scalars(select(unclaimed).where(unclaimed.in_(held), is_expired(today))))
         ended = entry.kind == "settlement", sum_open(entry.subscription, entry.credit) == 0  # or a decline
