@@ -112,6 +112,10 @@ def show_ledger(subscription: str, as_json: bool) -> None:
         invoice=lambda one: one.invoice,
         booked_at=lambda one: one.booked_at,
     )
+    for credit in () if as_json else BILLING.call(LIST_SUBSCRIPTION_CREDITS, subscription):
+        if credit.status == "expired":  # no entry says so, and the entries would add up to more than is owed
+            amount = f"{credit.currency} {credit.claimable}"
+            click.echo(f"expired after {credit.claim_until}, and not owed: {amount} of {credit.credit}")
 
 
 @app.command("claimable")

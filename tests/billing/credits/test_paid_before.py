@@ -123,3 +123,10 @@ def test_the_command_marks_only_the_totals_that_it_has_shown(vendor, http, progr
     command += " --amount CHF=80.00 --amount EUR=7.00"
     assert garant(command) == "marked as paid: 4 of 4\n"
     assert (garant(command), unpaid(http)) == ("nothing to mark before 2025-11-30\n", {HELD: "held"})
+
+
+def test_the_ledger_names_what_has_expired_until_it_is_marked(vendor, http, program):  # noqa: F811
+    last_line = garant("credit ledger S-1").splitlines()[-1]
+    assert last_line == f"expired after 2025-10-31, and not owed: CHF 30.00 of {EXPIRED}"
+    mark(http)
+    assert "expired" not in garant("credit ledger S-1")
