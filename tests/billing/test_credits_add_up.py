@@ -152,7 +152,7 @@ def test_an_upserting_consumer_deducts_exactly_what_is_owed(billing, seed, resto
         assert len(unsettled) == len(set(unsettled))
     consumer.loses_answers = False
     history.cover_debts()
-    for _ in range(2):
+    for _ in range(3):
         consumer.settle(vendor)
         history.release_all()
         vendor.work(2, 4 * DAY)  # a forfeited credit is written off after a week

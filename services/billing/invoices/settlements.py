@@ -67,12 +67,19 @@ def settle_credit(
         if key.startswith(UNDONE) or any(one.settlement_key == UNDONE + key for one in ledger):
             raise Conflict(f"{key!r} names a settlement that was undone; choose a new ID")
         earlier = connection.execute(
-            select(c.credit, c.amount).where(c.subscription == subscription, c.settlement_key == key)
+            select(*c["credit", "amount", "document"]).filter_by(
+                subscription=subscription, settlement_key=key
+            )
         ).one_or_none()
         if earlier is not None:
             if (earlier.credit, earlier.amount) != (credit, -amount):
                 raise Conflict(
                     f"settlement {key!r} was already used for a different request; choose a new ID"
+                )
+            if document and earlier.document not in (None, document):
+                raise Conflict(
+                    f"{earlier.document} has settled {key!r} already. If {document} deducts it too, the "
+                    "customer has got it twice: correct one of the two documents"
                 )
             return False
         of_document = [
@@ -185,14 +192,18 @@ def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
     """Whether `amount` takes what the customer has got of a credit from one total on billing.credits to a
-    later one.
+    later one, or takes back no more than those totals have fallen.
 
     A program that follows those totals knows nothing of offsets, and takes a decrease back on its own
     invoice. Once that is booked, the next round of offsets evens the credits out again.
     """
-    uses = (one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off"))
+    uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
     received = -sum(one.amount for one in uses if one.note != OFFSET_NOTE)
     approved = read_approved(connection, [balance.subscription])[balance.subscription, balance.credit]
+    fallen = -sum(event.amount for event in approved if event.amount < 0)
+    taken_back = sum(one.amount for one in uses if one.amount > 0 and one.note != OFFSET_NOTE)
+    if 0 < -amount <= min(fallen - taken_back, received):
+        return True
     totals = [0, *(event.total for event in approved)]
     return bool(amount) and received in totals and received + amount in totals[totals.index(received) + 1 :]
 

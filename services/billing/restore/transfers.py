@@ -20,8 +20,9 @@ from garant.time import Instant
 from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.tables import credit_events, credit_transfers
-from services.billing.transfers.jobs import next_reference, open_transfer, unsettled_reference
+from services.billing.transfers.jobs import next_reference
 from services.billing.transfers.schedule import CHECK_EVERY_MS
+from services.billing.transfers.upserted_lines import open_line
 from shared.database import Clock, insert_missing, lock_name, read_transaction, write_transaction
 
 
@@ -58,10 +59,9 @@ def restore_transfers(
             if not balances or balances[0].cause == PRICE:
                 continue
             if upserts:  # the system may have a line, even if nothing is left to deduct
-                (balance,), waiting = balances, (row.reference for row in stored if row.next_attempt_at)
-                reference = next(waiting, None) or unsettled_reference(connection, balance)
+                (balance,) = balances
                 amount = 0 if balance.held or balance.incomplete else max(balance.open, 0)
-                open_transfer(connection, balance, reference, clock(), amount=amount, unanswered="deduct")
+                open_line(connection, balance, clock(), amount=amount, unanswered="deduct")
             elif not is_done:
                 references, current = _replay(events, stored, planned_every_ms)
                 _store(connection, balances[0], references, current, clock())

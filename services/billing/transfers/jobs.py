@@ -8,10 +8,8 @@ the other system has each credit once.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from itertools import count
 from typing import Any, Literal
 
 import structlog
@@ -59,6 +57,7 @@ from services.billing.transfers.schedule import (
     wake_transfers,
 )
 from services.billing.transfers.store import IS_BATCHED, NO_CONNECTOR
+from services.billing.transfers.upserted_lines import list_to_remove, open_line
 from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.database.queues import select_due
@@ -86,7 +85,7 @@ def plan_transfers(
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
     credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
     earlier rounds. Calls `beat` before each subscription, for the liveness check. With `upserts`, references
-    are those of `unsettled_reference`.
+    are those of `open_line`.
     """
     with read_transaction(engine) as connection:
         reading = partial(_find_unplanned, connection)
@@ -188,40 +187,28 @@ def _plan_subscription(
     of_subscription = c.subscription == subscription
     planned = _read_planned(connection, [subscription])[subscription]
     for balance, amount in _list_differences(balances, planned):
-        if balance.credit in planned:
+        if upserts:
+            open_line(connection, balance, now, amount=amount)
+        elif balance.credit in planned:
             connection.execute(
                 update(credit_transfers)
                 .where(of_subscription, c.credit == balance.credit, c.next_attempt_at.is_not(None))
                 .values(amount=amount, next_attempt_at=now, changed_at=now)
             )
         else:
-            reference = (unsettled_reference if upserts else _new_reference)(connection, balance)
-            open_transfer(connection, balance, reference, now, amount=amount, system=NO_CONNECTOR)
-
-
-def open_transfer(
-    connection: Connection, balance: CreditBalance, reference: str, now: Instant, **values: object
-) -> None:
-    """Makes the transfer `reference` due with the columns in `values`, whether or not it exists."""
-    values |= {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
-    values |= {"next_attempt_at": now, "changed_at": now}
-    if not connection.execute(
-        update(credit_transfers).filter_by(reference=reference).values(values)
-    ).rowcount:
-        connection.execute(insert(credit_transfers).values(reference=reference, **values))
-
-
-def unsettled_reference(connection: Connection, balance: CreditBalance) -> str:
-    """The first of `CREDIT#1`, `CREDIT#1.2` and so on under which nothing was settled. It follows from the
-    ledger alone, so neither a hold, nor a fall to zero, nor a restore gives the credit a second line."""
-    of_credit = {"subscription": balance.subscription, "credit": balance.credit}
-    settled = select(ledger_entries.c.settlement_key).filter_by(**of_credit)
-    done = (
-        select(credit_transfers.c.reference).filter_by(**of_credit).where(credit_transfers.c.document != "")
-    )
-    used = set(connection.scalars(settled.union(done)))
-    references = (f"{balance.credit}#1" + (f".{number}" if number > 1 else "") for number in count(1))
-    return next(reference for reference in references if reference not in used)
+            connection.execute(
+                insert(credit_transfers).values(
+                    reference=_new_reference(connection, balance),
+                    account=balance.account,
+                    subscription=subscription,
+                    credit=balance.credit,
+                    currency=balance.currency,
+                    amount=amount,
+                    next_attempt_at=now,
+                    changed_at=now,
+                    system=NO_CONNECTOR,
+                )
+            )
 
 
 def _new_reference(connection: Connection, balance: CreditBalance) -> str:
@@ -308,20 +295,20 @@ def _remove_settled(
 ) -> None:
     """Sends 0 for each settled reference. A frozen line ignores that, but a line that staff have settled must
     go, and a new reader of the topic must not deduct it again."""
-    c = credit_transfers.c
-    is_there = (c.written > 0) | c.unanswered.is_not(None)
-    query = select(credit_transfers).where(c.next_attempt_at.is_(None), c.system == connector.name, is_there)
-    with read_transaction(engine) as connection:
-        transfers = connection.execute(query).all()
-    with suppress(SystemFailed, SystemUnreachable):  # the next round tries again
-        for transfer in transfers:
-            beat()
-            line, _ = credit_line(engine, transfer, zone, clock())
-            with suppress(CreditWaits):  # a webhook may refuse to change an invoiced line
-                connector.put_on_next_invoice(replace(line, amount=Amount(0)))
-            with write_transaction(engine) as connection:
-                removed = update(credit_transfers).filter_by(number=transfer.number, next_attempt_at=None)
-                connection.execute(removed.values(written=0, unanswered=None))
+    for transfer in list_to_remove(engine, connector.name, clock()):
+        beat()
+        line, told = credit_line(engine, transfer, zone, clock())[0], {}
+        try:
+            connector.find(line)
+            connector.put_on_next_invoice(replace(line, amount=Amount(0)))
+            told = {"written": 0, "unanswered": None}
+        except SystemUnreachable:
+            return
+        except (CreditWaits, SystemFailed) as error:
+            log.warning("billing.transfer.not-removed", reference=transfer.reference, reason=str(error))
+        with write_transaction(engine) as connection:
+            closed = update(credit_transfers).filter_by(number=transfer.number, next_attempt_at=None)
+            connection.execute(closed.values(checked_at=clock(), **told))
 
 
 def _lowers_line(transfer: Row[Any], is_ended: bool) -> bool:

@@ -5,11 +5,12 @@ import json
 
 import pytest
 
-from garant.errors import InvalidRequest
+from garant.errors import Conflict, InvalidRequest
 from garant.events import CreditSettled
 from garant.money import Amount
 from garant.time import DAY, MINUTE
 from services.billing.credits.limits import CreditLimits
+from services.billing.transfers.connectors.connector import CreditWaits, SystemFailed
 from services.billing.transfers.connectors.upserting import Upserting
 from tests.billing.helper import CREDIT, ON_BOTH, RULES
 from tests.billing.transfers.consumers import TotalsConsumer, UpsertingConsumer, Vendor
@@ -168,3 +169,76 @@ def test_a_program_that_follows_totals_takes_a_decrease_back_once(billing, order
     assert list(vendor.open_amounts().values()) == ["0.00", "0.00", "100.00"]
     with pytest.raises(InvalidRequest, match=r"INV-3 has deducted 0\.00"):
         vendor.report(CREDIT, -100_00, "once more", "INV-3")
+
+
+def test_a_reference_from_before_the_switch_to_upserts_is_kept(billing, consumer):
+    vendor = Vendor(billing)
+    vendor.start()
+    vendor.grant(200_00)
+    vendor.grant(300_00)
+    vendor.work()
+    vendor.system = consumer
+    vendor.restart()
+    vendor.work()
+    consumer.invoice()
+    for step in (vendor.decline, vendor.reinstate):
+        step()
+        vendor.work(3)
+    assert ([*consumer.invoiced], consumer.waiting()) == ([f"{CREDIT}#2"], {})
+
+
+def test_a_second_document_under_a_settled_reference_is_no_repeat(vendor):
+    assert [vendor.report(CREDIT, 300_00, FIRST, "CN-7") for _ in range(2)] == [True, False]
+    with pytest.raises(Conflict, match="CN-7 has settled"):
+        vendor.report(CREDIT, 300_00, FIRST, "INV-1")
+
+
+def test_a_payout_under_a_lines_reference_moves_the_rest_to_a_new_one(vendor, consumer):
+    vendor.settle(CREDIT, "100.00", FIRST)
+    vendor.work()
+    assert consumer.waiting() == {SECOND: 200_00}
+
+
+@pytest.mark.parametrize("error", [CreditWaits, SystemFailed])
+def test_a_removal_that_fails_is_tried_again_and_holds_up_no_other(vendor, consumer, monkeypatch, error):
+    vendor.grant(50_00, "2025-12")
+    vendor.work()
+    vendor.report(CREDIT, 300_00, FIRST, "CN-7")
+    vendor.report(OTHER, 50_00, f"{OTHER}#1", "CN-7")
+    accept, refused = consumer.put_on_next_invoice, []
+
+    def refuse_first(line, _):
+        if line.reference == FIRST:
+            refused.append(line)
+            raise error("not now")
+        accept(line)
+
+    monkeypatch.setattr(consumer, "put_on_next_invoice", refuse_first)
+    vendor.work(3, MINUTE)
+    assert (consumer.waiting(), len(refused)) == ({FIRST: 300_00}, 1)
+    monkeypatch.undo()
+    vendor.work()
+    assert consumer.waiting() == {}
+
+
+def test_a_line_is_removed_although_the_restored_database_has_never_sent_it(vendor, consumer):
+    vendor.grant(50_00, "2025-12")
+    vendor.work(1, MINUTE)
+    vendor.dump()
+    vendor.work()
+    vendor.restore()
+    vendor.grant(0, "2025-12")
+    vendor.work()
+    assert consumer.waiting() == {FIRST: 300_00}
+
+
+def test_a_decrease_can_be_taken_back_in_parts_and_after_a_later_increase(billing):
+    vendor = Vendor(billing)
+    vendor.start()
+    for total in (300_00, 200_00, 250_00):
+        vendor.grant(total)
+    vendor.report(CREDIT, 300_00, "row 1", "INV-1")
+    assert [vendor.report(CREDIT, part, f"row {part}", "INV-2") for part in (-60_00, -40_00)] == [True, True]
+    with pytest.raises(InvalidRequest):
+        vendor.report(CREDIT, -1, "more", "INV-3")
+    assert vendor.open_amounts() == {CREDIT: "50.00"}

@@ -25,7 +25,8 @@ class Upserting:
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
         self._connector.find(credit)  # it raises while the system has asked for a pause
-        if not (credit.written or credit.unanswered):
+        # A restored database may not know that it has sent a line, so no transfer ends without its 0.
+        if not (credit.written or credit.unanswered or (credit.written is None and not credit.amount)):
             return []
         is_sent = not credit.unanswered and self._is_note.get(credit.reference) == credit.needs_credit_note
         return [PlacedCredit(credit.reference, credit.written or Amount(0), is_certain=is_sent)]
