@@ -40,7 +40,7 @@ def make(request: StaffRequest, after: int = 0) -> Response:
     if credits := _read_ticked(request):
         with request.form.sending():
             made = request.billing.call(
-                batches.MAKE_BATCH, body={"key": request.form.key, "credits": credits}
+                batches.MAKE_BATCH, body={"key": request.form.key, "credits": credits}, timeout_s=600
             )
             return _go_to(request, made, "batch_made")
     request.form.refuse("", "none_chosen")
@@ -78,7 +78,7 @@ def settle(request: StaffRequest, batch: str) -> Response:
     """Settles the batch, without the lines that were ticked as rejected."""
     with request.form.sending():
         settled = request.billing.call(
-            batches.SETTLE_BATCH, batch, body={"rejected": [*_read_ticked(request)]}
+            batches.SETTLE_BATCH, batch, body={"rejected": [*_read_ticked(request)]}, timeout_s=600
         )
         return _go_to(request, settled, f"batch_{settled.state}")
     return show_batch(request, batch)
@@ -92,7 +92,9 @@ def cancel(request: StaffRequest, batch: str) -> Response:
         return settle(request, batch)
     if reason:
         with request.form.sending():
-            cancelled = request.billing.call(batches.CANCEL_BATCH, batch, body={"reason": reason})
+            cancelled = request.billing.call(
+                batches.CANCEL_BATCH, batch, body={"reason": reason}, timeout_s=600
+            )
             return _go_to(request, cancelled, "batch_cancelled")
     return show_batch(request, batch)
 
