@@ -310,8 +310,14 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
     answer = BILLING.call(VOID_INVOICE, number, body={"reason": reason, "replace": replace})
     replacement = answer.replaced_by
     click.echo(f"voided: {number}" + (f", replaced by {replacement}" if replacement else ""))
-    if replacement is None and (voided := BILLING.call(GET_INVOICE, number)).is_final:
+    if replacement is None and (voided := BILLING.call(GET_INVOICE, number)).replaced_by:
+        click.echo(
+            f"It was void already, and {voided.replaced_by} replaces it; void that to cancel the charge."
+        )
+    elif replacement is None and voided.is_final:
         click.echo(f"Its price rise is open again; see `garant invoice next {voided.subscription}`.")
+    elif replacement is None:
+        click.echo("To invoice its billing period again, repeat the command with --replace.", err=True)
 
 
 @app.command("waive")

@@ -67,7 +67,7 @@ class _Systems:
     def find(self, system: str, transfer: Row[Any], amount: Amount) -> Sequence[PlacedCredit]:
         """What `system` has of a transfer. Raises _NotChecked, and what the system in use raises."""
         if system not in READABLE:
-            way = "API" if system == NO_CONNECTOR else system
+            way = {NO_CONNECTOR: "API", "kafka": "Kafka connector"}.get(system, system)
             raise _NotChecked(f"a system behind the {way} cannot be asked what it has")
         try:
             if system not in self._opened:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from math import inf
 
 from msgspec import structs
-from sqlalchemy import Connection
+from sqlalchemy import Connection, select
 
 from garant.money import Amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances, is_deductible
@@ -21,6 +21,7 @@ from services.billing.invoices.invoiced_terms import read_charged_rates
 from services.billing.invoices.price_settlement import read_fee, read_price_changes
 from services.billing.invoices.store import Invoice
 from services.billing.subscriptions.state import Subscription, Term
+from services.billing.tables import credit_transfers
 
 
 def preview_invoice(
@@ -65,6 +66,13 @@ def preview_for_parties(
         read_fee(connection, subscription, term, entries),
         deductible_credits(balances, subscription),
     )
+    if rules.credits_only:  # the other system may have deducted what it has not reported yet
+        c = credit_transfers.c
+        waiting = (
+            select(c.credit).filter_by(subscription=subscription.id).where(c.next_attempt_at.is_not(None))
+        )
+        transferred = set(connection.scalars(waiting))
+        credits = [one for one in credits if one.credit not in transferred]
     if (since := rules.credits_unchanged_since) is not None:
         changed = {one.credit for one in entries if one.kind == "credit" and one.booked_at > since}
         is_last = not subscription.runs_on(term[1])  # what the last invoice leaves out may be forfeited

@@ -21,11 +21,12 @@ from shared.database.outbox_restore import open_stopped_database, read_counter
 
 
 def hold_invoicing(home: Path, dumped_at: int) -> bool:
-    """Makes a stopped billing wait. Returns False, and does nothing, where another system invoices."""
+    """Makes a stopped billing wait. Returns False, and does nothing, where another system has issued all
+    invoices. Otherwise a void can still issue a document."""
     settings = BillingSettings()
     database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
     with database as engine, write_transaction(engine) as connection:
-        if with_chosen_issuer(connection, settings.rules).credits_only:
+        if with_chosen_issuer(connection, settings.rules).credits_only and not read_last_number(connection):
             return False
         insert_missing(connection, unconfirmed_restores, [{"restored_at": dumped_at}])
         insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])

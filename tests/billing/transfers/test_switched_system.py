@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import pytest
+from msgspec import structs
 
 from services.billing import metrics
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
-from tests.billing.helper import CREDIT, credit
+from services.billing.restore.hold import hold_invoicing
+from services.billing.transfers.jobs import plan_transfers
+from tests.billing.helper import CREDIT, credit, lines
 from tests.billing.invoices.test_final_invoices import raise_and_cancel
 from tests.billing.transfers.test_credits_only import CREDITS_ONLY
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
@@ -79,3 +82,30 @@ def test_it_is_open_again_when_the_document_is_voided(switched, price, amount, u
     garant(f"credit settle {PRICE} --key P-1 --document INV-7 -- {amount}")
     garant(f"credit settle {PRICE} --key VOID-1 --document INV-7 -- {undone}")
     assert unsettled() == [(PRICE, amount, "price-changed")]
+
+
+def test_a_replacement_leaves_out_the_credits_that_the_other_system_has(billing):
+    billing.start()
+    billing.book(credit("350.00"))
+    (invoice,) = billing.issue("2025-01-01")
+    billing.book(credit("70.00", period="2025-12"))
+    plan_transfers(billing.engine, billing.clock)
+    rules = structs.replace(CREDITS_ONLY, is_issuer_fixed=True)
+    replacement = billing.void(invoice.number, replace=True, rules=rules)
+    assert lines(replacement) == [("fee", "1200.00"), (CREDIT, "-350.00")]
+
+
+def test_a_restore_asks_for_the_last_number_once_garant_has_issued_one(billing, tmp_path, monkeypatch):
+    monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", str(billing.engine.url))
+    monkeypatch.setenv("GARANT_BILLING_INVOICED_BY", "api")
+    billing.start()
+    assert hold_invoicing(tmp_path, billing.clock()) is False
+    billing.issue("2025-01-01")
+    assert hold_invoicing(tmp_path, billing.clock()) is True
+
+
+def test_a_second_void_says_that_the_replacement_stands(switched):
+    switched.start()
+    (invoice,) = switched.issue("2025-01-01")
+    replacement = switched.void(invoice.number, replace=True)
+    assert f"{replacement.number} replaces it" in garant(f"invoice void {invoice.number} --reason twice")
