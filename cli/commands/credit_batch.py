@@ -36,7 +36,7 @@ def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool) -> 
     _warn_of_restore(pages[0].restored_at)
     if not dry_run and (yes or not is_interactive() or click.confirm("Continue?", abort=True)):
         body = {"key": key, "credits": {one.credit: one.amount for one in chosen}}
-        _report(BILLING.call(batches.MAKE_BATCH, body=body))
+        _report(BILLING.call(batches.MAKE_BATCH, body=body, timeout_s=600))
 
 
 @app.command("list")
@@ -79,7 +79,7 @@ def download_batch(batch: str, **options: str | None) -> None:
 @click.option("--rejected", multiple=True, metavar="NUMBER", help="A credit note that was not imported.")
 def settle_batch(batch: str, rejected: tuple[str, ...]) -> None:
     """Record that your billing system has imported BATCH."""
-    _report(BILLING.call(batches.SETTLE_BATCH, batch, body={"rejected": rejected}))
+    _report(BILLING.call(batches.SETTLE_BATCH, batch, body={"rejected": rejected}, timeout_s=600))
 
 
 @app.command("cancel")
@@ -90,7 +90,7 @@ def cancel_batch(batch: str, reason: str) -> None:
 
     Was it imported? Then settle it instead, or first delete its credit notes in your billing system.
     """
-    _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason}))
+    _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason}, timeout_s=600))
 
 
 def _join(totals: dict[str, str]) -> str:
