@@ -15,6 +15,11 @@ from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
 
 app = click.Group("batch", help="Export credits to Xero, QuickBooks or CSV, and settle them together.")
 
+_WARNINGS = {
+    "fallen": "less is due by now than on {}. Cancel the batch, or delete these credit notes after the "
+    "import and settle with --rejected",
+}
+
 
 @app.command("make")
 @click.argument("credits", nargs=-1)
@@ -45,8 +50,8 @@ def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool) -> 
 def list_batches(batch: str | None, as_json: bool) -> None:
     """List the batches, or the lines of BATCH."""
     if batch:
-        lines = BILLING.call(batches.GET_BATCH, batch).lines
-        print_rows(lines, ("number", "credit", "amount", "currency", "state"), as_json)
+        lines = _read_and_warn(batch).lines
+        print_rows(lines, ("number", "credit", "amount", "due", "currency", "state"), as_json)
     else:
         columns = ("batch", "state", "count", "totals", "made_at", "author")
         print_rows(
@@ -63,7 +68,7 @@ def list_batches(batch: str | None, as_json: bool) -> None:
 @click.option("--item", help="The product or service in QuickBooks.")
 def download_batch(batch: str, **options: str | None) -> None:
     """Write BATCH to a file in this folder. Options that you leave out are those of the last download."""
-    details = BILLING.call(batches.GET_BATCH, batch)
+    details = _read_and_warn(batch)
     _warn_of_restore(details.restored_at)
     body = {
         name: getattr(details.options, name) if value is None else value for name, value in options.items()
@@ -77,8 +82,11 @@ def download_batch(batch: str, **options: str | None) -> None:
 @app.command("settle")
 @click.argument("batch")
 @click.option("--rejected", multiple=True, metavar="NUMBER", help="A credit note that was not imported.")
-def settle_batch(batch: str, rejected: tuple[str, ...]) -> None:
+@yes_option
+def settle_batch(batch: str, rejected: tuple[str, ...], yes: bool) -> None:
     """Record that your billing system has imported BATCH."""
+    if set(_read_and_warn(batch).warnings.get("fallen", ())) - set(rejected) and not yes and is_interactive():
+        click.confirm("Settle these lines in full?", abort=True)
     _report(BILLING.call(batches.SETTLE_BATCH, batch, body={"rejected": rejected}, timeout_s=600))
 
 
@@ -99,6 +107,14 @@ def _join(totals: dict[str, str]) -> str:
 
 def _report(batch: batches.BatchResponse) -> None:
     click.echo(f"{batch.batch} is {batch.state}; credits: {batch.count} ({_join(batch.totals)})")
+
+
+def _read_and_warn(batch: str) -> batches.BatchDetails:
+    details = BILLING.call(batches.GET_BATCH, batch)
+    due = {one.number: f"{one.number} (due: {one.currency} {one.due})" for one in details.lines}
+    for name, found in details.warnings.items():
+        click.echo(f"warning: {_WARNINGS[name].format(', '.join(map(due.get, found, found)))}", err=True)
+    return details
 
 
 def _warn_of_restore(at: str | None) -> None:

@@ -121,3 +121,22 @@ def test_the_command_makes_downloads_cancels_and_settles(billing, tmp_path, monk
     assert "is in a batch already" in run(f"credit batch make {CREDIT} --key again").output
     other = garant("credit batch make S-3/uptime/2025-11 --key again").splitlines()[-1].split()[0]
     assert "is cancelled" in garant(f"credit batch cancel {other} --reason not-imported")
+
+
+def test_the_command_warns_of_a_fallen_credit(billing, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    batch = garant("credit batch make --key january").splitlines()[-1].split()[0]
+    billing.book(credit("-40.00", total="60.00", revision=2, **CALCULATION))
+    for step in ("list", "download", "settle"):
+        assert f"than on {batch}-001 (due: CHF 60.00)" in run(f"credit batch {step} {batch}").output
+
+
+def test_the_page_warns_of_a_fallen_credit(console, sla_away):
+    billing = Billing(console.billing, SetClock("2026-01-15T12:00:00.000Z"))
+    billing.start()
+    billing.book(credit("30.00"))
+    plan_transfers(billing.engine, billing.clock)
+    address = Form(console.get("/batches/new")).send(console).headers["location"]
+    billing.book(credit("-10.00", total="20.00", revision=2))
+    page = console.get(address).text
+    assert (page.count("declined or held: 1."), "Due now: CHF\xa020.00" in page) == (2, True)

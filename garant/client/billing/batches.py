@@ -56,6 +56,7 @@ class CreditsToBatch(Answer):
 class BatchLine(_Amount):
     number: str = Field(description="The number of the credit note")
     state: str
+    due: MoneyText | None = Field(description="What is due now, if the line is open and that is less")
 
 
 class BatchResponse(Answer):
@@ -69,6 +70,9 @@ class BatchResponse(Answer):
 
 class BatchDetails(BatchResponse):
     lines: list[BatchLine]
+    warnings: dict[str, list[str]] = Field(
+        description="What to check before the import. fallen: the credit notes for more than is due now"
+    )
     options: ImportOptions = Field(description="Those of its last download, or else of the latest batch")
     restored_at: TimeText | None = Field(description=_RESTORED)
 

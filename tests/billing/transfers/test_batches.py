@@ -156,6 +156,23 @@ def test_a_batch_can_be_finished_and_restored_whatever_became_of_its_credit(desk
     assert (desk.http.get(f"/credit-batches/{batch}").json(), desk.deducted()) == before
 
 
+@pytest.mark.parametrize(
+    ("change", "due"),
+    [
+        (lambda desk: desk.book(credit("-100.00", total="200.00", revision=2)), "200.00"),
+        (lambda desk: desk.book(credit("50.00", total="350.00", revision=2)), None),
+        *((change, "0.00") for change in (_withdraw, _hold, Desk.decline)),
+    ],
+)
+def test_an_open_batch_warns_of_a_line_for_more_than_is_due(desk, change, due):
+    batch = desk.batch()
+    change(desk)
+    shown = desk.http.get(f"/credit-batches/{batch}").json()
+    assert (shown["lines"][0]["due"], shown["warnings"]) == (due, {"fallen": [f"{batch}-001"]} if due else {})
+    settled = desk.post(batch, "settlement").json()
+    assert (settled["lines"][0]["due"], settled["warnings"]) == (None, {})
+
+
 def test_a_line_whose_reference_a_payout_has_used_is_settled_under_its_number(desk):
     desk.waiting()
     desk.settle(CREDIT, "150.00", f"{CREDIT}#1")

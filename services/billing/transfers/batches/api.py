@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Body, Query, Response
@@ -114,7 +115,8 @@ def credit_batch_routes(
         with read_transaction(engine) as connection:
             lines = read_lines(connection, batch)
             options = ImportOptions.model_validate_json(lines[0].options or connection.scalar(last) or "{}")
-            return _describe(lines) | {"options": options, "restored_at": find_restore(connection)}
+            more = {"options": options, "restored_at": find_restore(connection)}
+            return _describe(lines) | _check_lines(connection, lines) | more
 
     @routes.post("/{batch}/downloads", response_class=Response)
     def download(batch: AnyId, options: Annotated[ImportOptions, Body()]) -> Response:
@@ -149,12 +151,20 @@ def _add_up(rows: Sequence[Row[Any]]) -> dict[str, int]:
     return dict(sorted(totals.items()))
 
 
+def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str, Any]:
+    """Compares the open lines with what billing knows now. Returns all lines, and the warnings."""
+    open_lines = [one for one in lines if one.state == "open"]
+    balances = read_balances(connection, (one.credit for one in open_lines))
+    due = {credit: 0 if one.held else max(one.open, 0) for credit, one in balances.items()}
+    fallen = {one.number: due[one.credit] for one in open_lines if due.get(one.credit, inf) < one.amount}
+    warnings = {"fallen": list(fallen)}
+    return {
+        "lines": [one._asdict() | {"due": fallen.get(one.number)} for one in lines],
+        "warnings": {name: found for name, found in warnings.items() if found},
+    }
+
+
 def _describe(lines: Sequence[Row[Any]]) -> dict[str, Any]:
     valid = [one for one in lines if one.state != "cancelled"] or lines
     state = "open" if any(one.state == "open" for one in lines) else valid[0].state
-    return lines[0]._asdict() | {
-        "state": state,
-        "count": len(valid),
-        "totals": _add_up(valid),
-        "lines": lines,
-    }
+    return lines[0]._asdict() | {"state": state, "count": len(valid), "totals": _add_up(valid)}
