@@ -64,7 +64,7 @@ def show_roll_forward(
     else:
         click.echo(f"Credits from {report.first_day} to {report.last_day} ({report.zone})\n")
         if figure:
-            columns = ("figure", "day", "account", "credit", "document", "amount", "currency")
+            columns = ("figure", "day", "account", "credit", "document", "amount", "currency", "kind")
             print_rows(map(dict, report.rows), columns)
         elif sums := report.currencies:
             lines = (

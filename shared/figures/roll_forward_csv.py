@@ -25,7 +25,7 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
     if figure:
         for row in report.rows:
             texts = {name: as_text_cell(getattr(row, name) or "") for name in _TEXTS}
-            lines.append({**texts, "amount": as_number(row.amount), "day": row.day})
+            lines.append({**texts, "amount": as_number(row.amount), "day": row.day, "kind": row.kind})
     else:
         for currency, sums in report.currencies.items():
             lines.append(
@@ -40,7 +40,7 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
         "provisional": "yes" if report.is_provisional else "no",
         "may_be_changed_by_restore_on": " ".join(map(str, report.restored_on)),
     }
-    columns = [*_TEXTS, "amount", "day"] if figure else ["currency", *ROLL_FORWARD_FIGURES]
+    columns = [*_TEXTS, "amount", "day", "kind"] if figure else ["currency", *ROLL_FORWARD_FIGURES]
     text = io.StringIO()
     writer = csv.DictWriter(text, [*columns, *scope], extrasaction="ignore", delimiter=delimiter)
     writer.writeheader()

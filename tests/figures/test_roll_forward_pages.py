@@ -13,10 +13,12 @@ from click.testing import CliRunner
 
 from cli.commands.roll_forward import show_roll_forward
 from garant.client import BILLING, STATUS
-from garant.money import format_amount
+from garant.money import Amount, format_amount
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.api import customer_routes
+from services.billing.invoices.settlements import settle_credit
 from services.billing.restore.history import note_restore
+from services.billing.transfers.jobs import _offset_credits
 from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
 from shared.locales.locale import LANGUAGES
@@ -144,3 +146,32 @@ def test_a_range_that_is_none_is_refused(it):
     for query in ("from=2026-11-02&to=2026-11-01", "from=soon", "to=", "to=9999-12-31", "from=0001-01-01"):
         page = it.console.get(f"{PAGE}?{query}")
         assert (page.status_code, 'aria-invalid="true"' in page.text) == (422, True), query
+
+
+def offset_an_excess(billing):
+    """October's credit falls to 20.00 after 50.00 were paid, and a new credit covers the excess."""
+    billing.book(credit("-1230.50", total="20.00", revision=2, period="2026-10"))
+    billing.book(credit("30.00", period="2026-09"))
+    with write_transaction(billing.engine) as connection:
+        _offset_credits(connection, "S-1", billing.clock())
+
+
+def test_rows_without_a_document_say_what_they_are_but_quote_no_reason(it):
+    offset_an_excess(it.billing)
+    it.billing.book(credit("7.00", period="2026-08"))
+    old = it.billing.engine, "S-1", "S-1/uptime/2026-08", Amount(7_00)
+    settle_credit(*old, "paid-before/K/1", "ask Vera", it.billing.clock, is_paid_before=True)
+    arguments = "--from", "2026-11-01", "--to", "2026-12-31", "--rows", "all"
+    rows = rows_of(run(*arguments, "--csv").stdout_bytes)
+    assert [(row["figure"], row["amount"], row["kind"]) for row in rows if row["kind"]] == [
+        ("deducted", "-30.00", "offset"),
+        ("deducted", "30.00", "offset"),
+        ("paid_out", "-7.00", "paid_before"),
+    ]
+    assert re.search(r"-7.00 +CHF +paid.before", run(*arguments).stdout)
+    page = it.console.get(f"{PAGE}?from=2026-11-01&to=2026-12-31&figure=all").text
+    assert [page.count(text) for text in ("Offset between credits", "Paid before Garant", "Vera")] == [
+        2,
+        1,
+        0,
+    ]

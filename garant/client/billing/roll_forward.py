@@ -27,6 +27,7 @@ RollForwardFigure = Literal[
     "expected",
 ]
 ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure)
+RollForwardKind = Literal["paid_before", "offset"]
 
 
 class RollForwardRowResponse(Answer):
@@ -41,6 +42,7 @@ class RollForwardRowResponse(Answer):
     currency: str
     amount: MoneyText
     document: str | None = Field(description="The number of the invoice or credit note that deducted it")
+    kind: RollForwardKind | None = Field(description="Why a settlement has no document, if Garant knows")
 
 
 class RollForward(Answer):

@@ -14,11 +14,12 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure
+from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure, RollForwardKind
 from garant.events.billing import GOODWILL
 from services.billing.credits.balances import (
     OFFSET_NOTE,
     RESTORED,
+    UNDONE,
     CreditBalance,
     LedgerEntry,
     ReviewReason,
@@ -40,6 +41,7 @@ class RollForwardRow(NamedTuple):
     currency: str
     amount: int
     document: str | None = None
+    kind: RollForwardKind | None = None
 
 
 class CreditHistory(Struct):
@@ -75,7 +77,7 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
         history.entries, history.booked_on, _classify(history.entries), strict=True
     ):
         if first <= day <= last:
-            yield row(figure, day, entry.amount, _name_document(entry))
+            yield row(figure, day, entry.amount, _name_document(entry))._replace(kind=_name_kind(entry))
     if deadlines := {entry.claim_until for entry in history.entries if entry.claim_until}:
         days = {*history.booked_on, history.claimed_on, *(day + _DAY for day in deadlines if day < last)}
         for day in sorted(day for day in days if first <= day <= last):
@@ -142,6 +144,11 @@ def _name_document(entry: LedgerEntry) -> str | None:
     before, _, number = (entry.note or "").partition("credit note ")
     is_credit_note = not before and (entry.settlement_key or "").startswith((f"{number}/", RESTORED))
     return entry.invoice or entry.document or (number if is_credit_note and number else None)
+
+
+def _name_kind(entry: LedgerEntry) -> RollForwardKind | None:
+    is_paid_before = (entry.settlement_key or "").removeprefix(UNDONE).startswith("paid-before/")
+    return "paid_before" if is_paid_before else "offset" if entry.note == OFFSET_NOTE else None
 
 
 def sum_rows(rows: Iterable[RollForwardRow]) -> dict[str, dict[str, int]]:
