@@ -12,7 +12,9 @@ from shared.settings import HomeSettings, KafkaSettings
 Service = Literal["billing", "support"]
 
 
-def align_database(kafka: KafkaSettings, service: Service, last_invoice: str | None = None) -> str:
+def align_database(
+    kafka: KafkaSettings, service: Service, last_invoice: str | None = None, dumped_at: int | None = None
+) -> str:
     """Resynchronises the database of a stopped service with Kafka; returns what was done, in lines.
 
     Billing's next invoice gets the number after `last_invoice`, if that is higher than its own last one.
@@ -21,5 +23,5 @@ def align_database(kafka: KafkaSettings, service: Service, last_invoice: str | N
     """
     home = HomeSettings().home
     if service == "billing":
-        return "\n".join(billing.align_stopped(kafka, home, last_invoice))
+        return "\n".join(billing.align_stopped(kafka, home, last_invoice, dumped_at))
     return "\n".join(support.align_stopped(kafka, home))

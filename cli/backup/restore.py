@@ -33,6 +33,7 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
     manifest, marker, urls = read_manifest(storage), home / UNFINISHED_RESTORE, databases.find_urls(home)
     shutil.copytree(folder / SECRETS / "home", folder / "home", dirs_exist_ok=True)
     settings = home_files.read_new_settings(folder / "home", dump.home, home)
+    dumped_at = int(datetime.fromisoformat(dump.name).timestamp()) * 1_000
     content = f"{dump.name} secrets={any((folder / SECRETS).glob('*.db'))}"
     for config in urls:
         databases.prepare_dump(folder / f"{config.name}.db", folder / SECRETS / f"{config.name}.db", config)
@@ -56,9 +57,9 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
             for name in settings:
                 if name.startswith("GARANT_BILLING_"):  # how it aligns depends on who issues the invoices
                     os.environ.setdefault(name, settings[name])
-            yield align_database(kafka, "billing")
+            yield align_database(kafka, "billing", dumped_at=dumped_at)
             yield align_database(kafka, "support")
-        yield hold_after_restore(int(datetime.fromisoformat(dump.name).timestamp()) * 1_000)
+        yield hold_after_restore(dumped_at)
         update_settings_file(home / SETTINGS_FILE, settings)
         marker.unlink()
 

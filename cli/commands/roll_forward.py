@@ -76,7 +76,7 @@ def show_roll_forward(
             click.echo("No credit was open or booked.")
     if report.is_provisional:
         click.echo("warning: the range is not over, so its figures are provisional", err=True)
-    for day in report.restored_on:
-        click.echo(f"warning: a restore on {day} may have changed these figures", err=True)
+    for day, until in ((restore.day, restore.intact_until) for restore in report.restores):
+        click.echo(f"warning: a restore on {day} may have changed what was booked since {until}", err=True)
     if report.expected_problem:
         click.echo(f"warning: what is still expected is unknown: {report.expected_problem}", err=True)

@@ -671,8 +671,13 @@ unconfirmed_restores = Table(
 )
 """When billing found by itself that documents may be lost, until a person says which number was the last."""
 
-restores = Table("restores", metadata, Column("restored_at", _INSTANT, primary_key=True))
-"""When the database was restored. What was booked before may differ since."""
+restores = Table(
+    "restores",
+    metadata,
+    Column("restored_at", _INSTANT, primary_key=True),
+    Column("intact_until", _INSTANT, nullable=False),
+)
+"""When the database was restored, and up to when it had its own records. Later bookings may differ since."""
 
 
 email_switches = Table(

@@ -38,7 +38,8 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
         "first_day": report.first_day,
         "last_day": report.last_day,
         "provisional": "yes" if report.is_provisional else "no",
-        "may_be_changed_by_restore_on": " ".join(map(str, report.restored_on)),
+        "may_be_changed_by_restore_on": " ".join(str(restore.day) for restore in report.restores),
+        "rebuilt_since": " ".join(str(restore.intact_until) for restore in report.restores),
     }
     columns = [*_TEXTS, "amount", "day", "kind"] if figure else ["currency", *ROLL_FORWARD_FIGURES]
     text = io.StringIO()

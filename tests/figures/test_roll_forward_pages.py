@@ -17,7 +17,7 @@ from garant.money import Amount, format_amount
 from services.billing.credits.roll_forward.api import roll_forward_routes
 from services.billing.customers.api import customer_routes
 from services.billing.invoices.settlements import settle_credit
-from services.billing.restore.history import note_restore
+from services.billing.restore.history import note_backdated, note_restore
 from services.billing.transfers.jobs import _offset_credits
 from services.status.figures.expected_api import expected_credit_routes
 from shared.database import write_transaction
@@ -122,8 +122,8 @@ def test_each_figure_opens_its_rows_and_the_download_is_that_of_the_command(it):
 def test_every_form_tells_of_a_restore_and_never_shows_an_unknown_figure_as_0(it):
     it.reported.replica.problem = "the journal is still being read"
     with write_transaction(it.billing.engine) as connection:
-        for at in ("2026-10-31 23:00", "2026-12-01 00:30"):
-            note_restore(connection, instant(at))
+        note_restore(connection, instant("2026-10-31 23:00"), instant("2026-01-10 12:00"))
+        note_restore(connection, instant("2026-12-01 00:30"), instant("2026-01-20 12:00"))
     assert figures()["expected"] is None
     assert re.search(r"restore on 2026-12-01 may.*\n.*expected is unknown: status answered 503", run().stderr)
     for arguments, column in (
@@ -175,3 +175,22 @@ def test_rows_without_a_document_say_what_they_are_but_quote_no_reason(it):
         1,
         0,
     ]
+
+
+def test_a_restore_is_named_only_for_ranges_that_end_after_the_restored_records(it):
+    def restores(month):
+        found = json.loads(run("--json", "--month", month).stdout)["restores"]
+        return {restore["day"]: restore["intact_until"] for restore in found}
+
+    with write_transaction(it.billing.engine) as connection:
+        note_restore(connection, instant("2026-12-01 00:30"))
+    it.billing.book(credit("5.00", period="2026-09"))
+    with write_transaction(it.billing.engine) as connection:
+        note_restore(connection, it.billing.clock())  # the same restore, after it has booked again
+    assert [restores(f"2026-{month}") for month in (10, 11, 12)] == [{}, *[{"2026-12-01": "2026-11-01"}] * 2]
+    assert "restore on 2026-12-01 may have changed what was booked since 2026-11-01" in run().stderr
+    assert rows_of(run("--csv").stdout_bytes)[0]["rebuilt_since"] == "2026-11-01"
+    assert re.search(r"on 1.Dec\w*.2026\. What was booked since 1.Nov", it.console.get(PAGE).text)
+    with write_transaction(it.billing.engine) as connection:
+        note_backdated(connection, instant("2026-10-31 12:00"))
+    assert restores("2026-10") == {"2026-12-01": "2026-10-31"}

@@ -45,12 +45,17 @@ class RollForwardRowResponse(Answer):
     kind: RollForwardKind | None = Field(description="Why a settlement has no document, if Garant knows")
 
 
+class RestoreResponse(Answer):
+    day: date
+    intact_until: date = Field(description="The day up to which the restored database had its own records")
+
+
 class RollForward(Answer):
     first_day: date
     last_day: date
     zone: str
     is_provisional: bool = Field(description="Whether the range is not over, so that its figures can change")
-    restored_on: list[date] = Field(description="The days of restores that may have changed the figures")
+    restores: list[RestoreResponse] = Field(description="The restores that may have changed the figures")
     currencies: dict[str, dict[str, MoneyText | None]] = Field(
         description="The figures by currency and name. A positive amount raises what you owe, so `opening` "
         "and the eight movements add up to `closing`, as do `open`, `held` and `unclaimed`. `booked_later` "

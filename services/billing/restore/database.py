@@ -31,7 +31,7 @@ from services.billing.credits.restored_events import book_restored_events, resto
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
-from services.billing.restore.history import note_restore
+from services.billing.restore.history import note_backdated, note_restore
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
@@ -101,15 +101,22 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
     _catch_up(kafka, engine, settings, clock)
 
 
-def align_stopped(kafka: KafkaSettings, home: Path, last_invoice: str | None) -> list[str]:
+def align_stopped(
+    kafka: KafkaSettings, home: Path, last_invoice: str | None, dumped_at: int | None = None
+) -> list[str]:
     """`restore_database` for `garant archive align`, on the database that the settings name."""
     settings = BillingSettings()
     with open_stopped_database(settings.engine_url(home), BILLING_DATABASE) as engine:
-        return restore_database(kafka, engine, settings, last_invoice, wall_clock)
+        return restore_database(kafka, engine, settings, last_invoice, wall_clock, dumped_at)
 
 
 def restore_database(
-    kafka: KafkaSettings, engine: Engine, settings: BillingSettings, last_invoice: str | None, clock: Clock
+    kafka: KafkaSettings,
+    engine: Engine,
+    settings: BillingSettings,
+    last_invoice: str | None,
+    clock: Clock,
+    dumped_at: int | None = None,
 ) -> list[str]:
     """Resynchronises the database of a stopped billing with Kafka, whichever of them was restored. Returns
     what was done, in lines. The next document gets a number after `last_invoice`.
@@ -121,7 +128,7 @@ def restore_database(
     with write_transaction(engine) as connection:
         settings = settings.in_zone(accepted_terms(connection).zone)
         rules = settings.rules
-        note_restore(connection, clock())
+        note_restore(connection, clock(), dumped_at)
         skip_after_restore(connection, clock())
         restored = [
             f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
@@ -252,6 +259,7 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
             credit = decode_credit(value)
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
+                note_backdated(connection, record.timestamp_ms)
             book_credit(engine, credit, value, origin, granted_at, limits)
     book_goodwill(until=inf)
     for subscription, credit in credits:

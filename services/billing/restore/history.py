@@ -2,20 +2,30 @@
 
 from __future__ import annotations
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, func, select
 
 from garant.time import Instant
-from services.billing.tables import restores
+from services.billing.tables import credit_events, ledger_entries, restores, subscription_events
 from shared.database import insert_missing
 
 
-def note_restore(connection: Connection, now: Instant) -> None:
-    """Records that the database was restored, or aligned with a restored Kafka, at `now` (ms)."""
-    insert_missing(connection, restores, [{"restored_at": now}])
+def note_restore(connection: Connection, now: Instant, dumped_at: int | None = None) -> None:
+    """Records that the database was restored, or aligned with a restored Kafka, at `now` (ms). Call it before
+    anything is booked again: without `dumped_at`, the latest record stands in for the time of the dump."""
+    times = ledger_entries.c.booked_at, credit_events.c.recorded_at, subscription_events.c.recorded_at
+    until = dumped_at or max(connection.scalar(select(func.max(at)).where(at <= now)) or 0 for at in times)
+    insert_missing(connection, restores, [{"restored_at": now, "intact_until": until}])
 
 
-def list_restores(connection: Connection, since: int = 0) -> list[Instant]:
-    """Returns the times (ms) of the restores from `since` on, oldest first. One restore can be noted more
-    than once, and an older dump does not have the restores that came after it."""
-    at = restores.c.restored_at
-    return list(connection.scalars(select(at).where(at >= since).order_by(at)))
+def note_backdated(connection: Connection, at: int) -> None:
+    """Records that the last restore books a credit at `at` (ms). After a lag, that is before the dump."""
+    c = restores.c
+    is_last = c.restored_at == connection.scalar(select(func.max(c.restored_at)))
+    connection.execute(restores.update().where(is_last, c.intact_until > at).values(intact_until=at))
+
+
+def list_restores(connection: Connection, since: int = 0) -> list[tuple[Instant, Instant]]:
+    """Returns when (ms) each restore from `since` on took place, and up to when it left the records intact.
+    One restore can be noted more than once, and an older dump lacks the restores that came after it."""
+    found = connection.execute(select(restores).where(restores.c.restored_at >= since))
+    return [(restore.restored_at, restore.intact_until) for restore in found]

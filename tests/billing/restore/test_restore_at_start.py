@@ -208,3 +208,4 @@ def test_goodwill_comes_back_whether_kafka_or_the_database_has_lost_it(
     restore_database(topics, it.engine, BillingSettings(), None, it.clock)
     assert (it.open_amounts(), len(it.published())) == ({id: "20.00"}, 1)
     assert len(it.read(list_restores)) == 1  # the dump is older than the first restore
+    assert it.read(list_restores)[0][1] == it.published(EVENT_OUTBOX)[-1].recorded_at

@@ -63,13 +63,17 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
         ]
         chosen = [row for row in rows if figure in ("all", row.figure) and currency in (None, row.currency)]
         chosen.sort(key=lambda row: (ROLL_FORWARD_FIGURES.index(row.figure), row.day or last, row.credit))
+        # Of several notes on one day, the one that reaches furthest back comes last, and so remains.
+        restores.sort(key=lambda restore: -restore[1])
+        end = day_start(last + _DAY, zone)
+        intact = {local_date(at, zone): local_date(until, zone) for at, until in restores if until < end}
         unknown = {"expected": None} if problem else {}
         return {
             "first_day": first,
             "last_day": last,
             "zone": zone,
-            "is_provisional": now < day_start(last + _DAY, zone) + _LAST_COMMIT_MS,
-            "restored_on": sorted({local_date(at, zone) for at in restores}),
+            "is_provisional": now < end + _LAST_COMMIT_MS,
+            "restores": [{"day": day, "intact_until": intact[day]} for day in sorted(intact)],
             "currencies": {name: {**sums, **unknown} for name, sums in sum_rows(rows).items()},
             "expected_problem": problem,
             "row_count": len(chosen),

@@ -16,4 +16,8 @@ def upgrade() -> None:
         sa.Column("reason", sa.String(20)),
         sa.Column("until", sa.BigInteger(), nullable=False),
     )
-    op.create_table("restores", sa.Column("restored_at", sa.BigInteger(), primary_key=True))
+    op.create_table(
+        "restores",
+        sa.Column("restored_at", sa.BigInteger(), primary_key=True),
+        sa.Column("intact_until", sa.BigInteger(), nullable=False),
+    )
