@@ -28,7 +28,11 @@ _WARNINGS = {
 @yes_option
 def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool) -> None:
     """Freeze CREDITS in a batch; by default the first 500 to deduct that have no caution."""
-    pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH)]
+    pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600)]
+    if pages[0].waits_for == "start":
+        raise click.ClickException("the list is not ready, because billing is starting; try again shortly")
+    if pages[0].waits_for:
+        click.echo("warning: the list may be out of date; see `garant invoice resume --help`", err=True)
     while pages[-1].more_after:
         pages.append(BILLING.call(batches.LIST_CREDITS_TO_BATCH, after=pages[-1].more_after))
     rows = [one for page in pages for one in page.credits if not credits or one.credit in credits]

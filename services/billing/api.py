@@ -64,10 +64,12 @@ def build_api(
     on_switch: Callable[[], object] = lambda: None,
     copy_profile: Callable[[], None] = lambda: None,
     why_unchecked: Callable[[], str] = str,
+    is_started: Callable[[], bool] = lambda: True,
 ) -> FastAPI:
     """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
     leads to the system that issues the invoices. `partitions` is how many subscription.events has.
-    `why_unchecked` returns why credits wait for an answer of the status service, if any do."""
+    `why_unchecked` returns why credits wait for an answer of the status service, if any do.
+    `is_started` returns whether the database has been compared with Kafka."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
     find = partial(asyncio.to_thread, find_conditions, engine, rules, connector, clock, why_unchecked)
@@ -84,7 +86,7 @@ def build_api(
         ledger_routes(engine, clock, connector, rules.zone),
         credit_routes(engine, clock, rules.zone, rules.quiet_minutes),
         claim_routes(engine, clock, rules.zone, rules.review_claims),
-        credit_batch_routes(engine, rules, clock, has_connector=connector is not None),
+        credit_batch_routes(engine, rules, clock, is_started, has_connector=connector is not None),
         decline_routes(engine, clock),
         paid_before_routes(engine, clock, connector, rules.zone),
         credit_review_routes(engine, clock, rules.zone),

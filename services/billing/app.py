@@ -156,6 +156,7 @@ async def _run(
             on_switch=rules.refresh,
             copy_profile=partial(BRANDS.copy, engine, support),
             why_unchecked=lambda: outages.problem,
+            is_started=gate.is_open,
         )
         for build_routes in (limit_preview_routes, goodwill_routes):
             api.include_router(build_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token))

@@ -140,3 +140,31 @@ def test_the_page_warns_of_a_fallen_credit(console, sla_away):
     billing.book(credit("-10.00", total="20.00", revision=2))
     page = console.get(address).text
     assert (page.count("declined or held: 1."), "Due now: CHF\xa020.00" in page) == (2, True)
+
+
+def test_the_lists_follow_the_ledger_at_once(console, sla_away):
+    billing = Billing(console.billing, SetClock("2026-01-15T12:00:00.000Z"))
+    billing.start()
+    for revision, address in enumerate(("/invoices", "/batches/new"), 1):
+        billing.book(credit("30.00", total=f"{30 * revision}.00", revision=revision))
+        assert f"CHF\xa0{30 * revision}.00" in console.get(address).text
+
+
+def test_the_lists_are_not_ready_while_billing_starts(
+    start_console: StartConsole, browser: Browser, tmp_path
+):
+    with billing_database("sqlite", tmp_path) as engine, others_away() as others:
+        (billing := Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))).start()
+        billing.book(credit("30.00"))
+        plan_transfers(engine, billing.clock)
+        rules = structs.replace(RULES, credits_only=True)
+        api = build_api(engine, rules, TOKEN, billing.clock, list, list, is_started=lambda: False)
+        with serve_api(api, "billing"):
+            assert "not ready" in run("credit batch make --key january").output
+            kafka = others["GARANT_SLA_URL"].removeprefix("http://")
+            page = open_page(browser, start_console(**others, GARANT_KAFKA_BOOTSTRAP=kafka), "/credits")
+            for address in ("/invoices/next", "/batches/new"):
+                page.goto(address)
+                expect(page.get_by_text("This list is not ready")).to_be_visible()
+                expect(page.locator(".list li, .nothing")).to_have_count(0)
+            page.close()

@@ -46,6 +46,10 @@ class CreditToBatch(_Amount):
 
 class CreditsToBatch(Answer):
     is_available: bool = Field(description="False if Garant issues the invoices, or a connector is set")
+    waits_for: str | None = Field(
+        description="Why the list is not up to date. start: billing has yet to compare its database with "
+        "Kafka, and lists nothing. clock: the clock has jumped"
+    )
     credits: list[CreditToBatch]
     count: int
     totals: dict[str, MoneyText] = Field(description="By currency")

@@ -45,6 +45,10 @@ class StartupGate:
         await asyncio.to_thread(restore)
         self._open.set()
 
+    def is_open(self) -> bool:
+        """Returns whether the comparison is done. A GET that writes must ask, because `guard` lets it by."""
+        return self._open.is_set()
+
     async def wait(self, beat: Callable[[], None]) -> None:
         """Returns once it is open. Calls `beat` meanwhile, for the liveness check."""
         while not await self._opens_within(1):

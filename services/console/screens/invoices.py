@@ -10,6 +10,7 @@ from urllib.parse import urlencode
 from fastapi.responses import Response
 
 from garant.client import quote_path
+from garant.client.billing.batches import LIST_CREDITS_TO_BATCH
 from garant.client.billing.credits import LedgerEntryResponse
 from garant.client.billing.imports import (
     GET_WAITING_SUMMARY,
@@ -102,11 +103,23 @@ def show_next(request: StaffRequest, after: str = "", after_credit: int = 0) -> 
     drafts, more = cut_page(
         drafts, _DRAFTS_MOST, lambda last: {"after": f"{last.term_start}/{last.subscription}"}
     )
+    waits_for = None
+    with ignore_refusal(404):  # during an upgrade; otherwise this brings the transfers up to date
+        waits_for = request.billing.call(LIST_CREDITS_TO_BATCH, limit=1, timeout_s=60).waits_for
     transfers = request.billing.call(LIST_TRANSFERS, waiting=True, after=after_credit, limit=_SHOWN_MOST + 1)
+    transfers = [] if waits_for == "start" else transfers
     transfers, more_credits = cut_page(transfers, _SHOWN_MOST, lambda last: {"after_credit": last.number})
     request.customers.read_names([one.account for one in drafts] + [one.account for one in transfers])
     paging = {"more": more or more_credits, "is_first_page": not (after or after_credit)}
-    return _render(request, "next.html", drafts=drafts, transfers=transfers, through=through, **paging)
+    return _render(
+        request,
+        "next.html",
+        drafts=drafts,
+        transfers=transfers,
+        through=through,
+        waits_for=waits_for,
+        **paging,
+    )
 
 
 @SCREEN.get("/next/{subscription}")

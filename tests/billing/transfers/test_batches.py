@@ -24,6 +24,7 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.customers.store import put_customer
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.transfers import restore_transfers
+from services.billing.runtime.clock_jumps import check_clock
 from services.billing.tables import restores
 from services.billing.transfers.batches import store
 from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
@@ -42,9 +43,9 @@ XERO = {"format": "xero", "notation": "dmy", "account_code": "090", "tax": "20% 
 class Desk(Restorable):
     """Billing with one credit of CHF 300, and its API."""
 
-    def __init__(self, billing, rules=ELSEWHERE, connector=None):
+    def __init__(self, billing, rules=ELSEWHERE, connector=None, **more):
         super().__init__(billing.engine, billing.clock, rules)
-        api = build_api(self.engine, rules, "t" * 40, self.clock, list, list, connector)
+        api = build_api(self.engine, rules, "t" * 40, self.clock, list, list, connector, **more)
         self.http = TestClient(api, headers={"Authorization": f"Bearer {'t' * 40}", "Garant-Author": "vera"})
 
     def waiting(self):
@@ -262,6 +263,24 @@ def test_a_lost_batch_s_numbers_are_not_used_again_and_a_restore_is_mentioned_fo
     assert (made["batch"] != lost, made["restored_at"]) == (True, "2026-01-15T12:00:00.000Z")
     desk.clock.now += 31 * DAY
     assert desk.http.get("/credit-batches/next").json()["restored_at"] is None
+
+
+def test_the_list_is_planned_when_it_is_opened_unless_billing_must_wait(desk, tmp_path):
+    def listed(**how):
+        answer = Desk(desk, **how).http.get("/credit-batches/next").json()
+        planned = [one["amount"] for one in desk.http.get("/transfers").json()]
+        return answer["waits_for"], [one["amount"] for one in answer["credits"]], planned
+
+    assert listed(connector=CsvConnector(CsvSettings(file=tmp_path / "credits.csv"))) == (None, [], [])
+    assert listed(rules=RULES) == (None, [], [])
+    assert listed() == (None, ["300.00"], ["300.00"])
+    desk.book(credit("50.00", total="350.00", revision=2))
+    assert listed(is_started=lambda: False) == ("start", [], ["300.00"])
+    check_clock(desk.engine, desk.clock, 24)
+    desk.clock.now += DAY
+    assert listed() == ("clock", ["300.00"], ["300.00"])
+    desk.clock.now -= DAY
+    assert listed() == (None, ["350.00"], ["350.00"])
 
 
 def test_a_batch_that_stays_open_needs_a_person(desk):

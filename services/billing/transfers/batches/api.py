@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Annotated, Any
 
@@ -11,7 +11,6 @@ from fastapi import APIRouter, Body, Query, Response
 from sqlalchemy import Connection, Engine, Row, func, select, update
 
 from garant.client.billing.batches import BatchDetails, BatchResponse, CreditsToBatch, ImportOptions
-from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
 from garant.errors import Conflict
 from garant.money import parse_amount
 from garant.time import DAY
@@ -20,6 +19,8 @@ from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import list_names
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.runtime.clock_jumps import read_clock_jump
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import batch_lines, credit_transfers, restores
 from services.billing.transfers.batches.files import write_file
@@ -30,10 +31,11 @@ from services.billing.transfers.batches.store import (
     read_lines,
     settle_batch,
 )
+from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import IS_TO_DEDUCT, NO_CONNECTOR
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
-from shared.requests.billing.batches import CancelBatch, MakeBatch, SettleBatch
+from shared.requests.billing.batches import BatchQuery, CancelBatch, MakeBatch, SettleBatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 
@@ -42,10 +44,16 @@ _line, _transfer = batch_lines.c, credit_transfers.c
 
 
 def credit_batch_routes(
-    engine: Engine, rules: InvoicingRules, clock: Clock, *, has_connector: bool
+    engine: Engine,
+    rules: InvoicingRules,
+    clock: Clock,
+    is_started: Callable[[], bool],
+    *,
+    has_connector: bool,
 ) -> APIRouter:
     """Builds the routes. With a connector no batch is made, but an earlier one can still be finished."""
     routes = APIRouter(prefix="/credit-batches", tags=["credits"])
+    unplanned = ChangeCache[list[str]]()
 
     def is_available(connection: Connection) -> bool:
         return with_chosen_issuer(connection, rules).credits_only and not has_connector
@@ -71,15 +79,23 @@ def credit_batch_routes(
             yield transfer._asdict() | {"caution": next(filter(cautions.get, cautions), None)}
 
     @routes.get("/next", response_model=CreditsToBatch)
-    def list_credits(after: Annotated[int, Query(ge=0, lt=2**63)] = 0) -> dict[str, Any]:
-        """Lists as many credits to deduct as fit into a batch, with the totals of all that are in none."""
+    def list_credits(query: Annotated[BatchQuery, Query()]) -> dict[str, Any]:
+        """Brings the credits to deduct up to date, and lists as many as fit into a batch, with the totals of
+        all that are in none."""
         with read_transaction(engine) as connection:
-            is_listed = IS_TO_DEDUCT & (available := is_available(connection))
+            available = is_available(connection)
+            has_jumped = read_clock_jump(connection, clock(), rules.clock_jump_hours)
+        waits_for = "start" if not is_started() else "clock" if has_jumped else None
+        if available and not waits_for:
+            plan_transfers(engine, clock, unplanned)
+        with read_transaction(engine) as connection:
+            is_listed = IS_TO_DEDUCT & (available and waits_for != "start")
             every = connection.execute(select(credit_transfers).where(is_listed).order_by("number")).all()
-            rest = [one for one in every if one.number > after]
-            shown = rest[:MAX_CREDITS_AT_ONCE]
+            rest = [one for one in every if one.number > query.after]
+            shown = rest[: query.limit]
             return {
                 "is_available": available,
+                "waits_for": waits_for if available else None,
                 "credits": list(add_cautions(connection, shown)),
                 "count": len(every),
                 "totals": _add_up(every),
