@@ -18,29 +18,33 @@ app = click.Group("batch", help="Export credits to Xero, QuickBooks or CSV, and 
 _WARNINGS = {
     "fallen": "less is due by now than on {}. Cancel the batch, or delete these credit notes after the "
     "import and settle with --rejected",
+    "countries": "the customers are in several countries ({}), but a file has one tax rate. If their rates "
+    "differ, cancel the batch, and make one for each --country",
 }
 
 
 @app.command("make")
 @click.argument("credits", nargs=-1)
 @required_key_option
+@click.option("--currency", help="Only credits in this currency.")
+@click.option("--country", help="Only customers in the country with this code.")
 @click.option("--dry-run", is_flag=True, help="Only list the credits.")
 @yes_option
-def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool) -> None:
+def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: str | None) -> None:
     """Freeze CREDITS in a batch; by default the first 500 to deduct that have no caution."""
-    pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600)]
+    pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600, **only)]
     if pages[0].waits_for == "start":
         raise click.ClickException("the list is not ready, because billing is starting; try again shortly")
     if pages[0].waits_for:
         click.echo("warning: the list may be out of date; see `garant invoice resume --help`", err=True)
     while pages[-1].more_after:
-        pages.append(BILLING.call(batches.LIST_CREDITS_TO_BATCH, after=pages[-1].more_after))
+        pages.append(BILLING.call(batches.LIST_CREDITS_TO_BATCH, after=pages[-1].more_after, **only))
     rows = [one for page in pages for one in page.credits if not credits or one.credit in credits]
     if unknown := set(credits) - {one.credit for one in rows}:
         raise click.ClickException(f"{min(unknown)} is not to be deducted, or is in a batch already")
     chosen = [one for one in rows if credits or not one.caution]
     chosen = chosen if credits else chosen[:MAX_CREDITS_AT_ONCE]
-    print_rows(rows, ("credit", "amount", "currency", "caution"))
+    print_rows(rows, ("credit", "amount", "currency", "country", "caution"))
     click.echo(f"to deduct: {pages[0].count} ({_join(pages[0].totals)}); for this batch: {len(chosen)}")
     _warn_of_restore(pages[0].restored_at)
     if not dry_run and (yes or not is_interactive() or click.confirm("Continue?", abort=True)):
@@ -80,7 +84,7 @@ def download_batch(batch: str, **options: str | None) -> None:
     file = BILLING.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", body)
     name = Path(file.headers["Content-Disposition"].split('"')[1]).name
     Path(name).write_bytes(file.body)
-    click.echo(f"written: {name}. Its amounts exclude tax.")
+    click.echo(f"written: {name}. Its amounts exclude tax; tax rate: {body['tax'] or 'none'}.")
 
 
 @app.command("settle")

@@ -168,3 +168,20 @@ def test_the_lists_are_not_ready_while_billing_starts(
                 expect(page.get_by_text("This list is not ready")).to_be_visible()
                 expect(page.locator(".list li, .nothing")).to_have_count(0)
             page.close()
+
+
+def test_staff_filter_by_country_and_are_warned_of_several(browser, start_console, billing):
+    BILLING.put("/customers/A-2", {"name": "Customer 2", "country": "DE"})
+    assert "to deduct: 1 (EUR 200.00)" in garant("credit batch make --key eu --country de --dry-run")
+    with others_away() as others:
+        kafka = others["GARANT_SLA_URL"].removeprefix("http://")
+        page = open_page(browser, start_console(**others, GARANT_KAFKA_BOOTSTRAP=kafka), "/batches/new")
+        for link, rows in (("DE", 1), ("CHF", 0), ("All countries", 2), ("All currencies", 3)):
+            page.get_by_role("link", name=link, exact=True).click()
+            expect(page.locator(".list li")).to_have_count(rows)
+        expect(page.get_by_text("S-2 · DE")).to_be_visible()
+        page.get_by_role("button", name="Create batch").click()
+        expect(page.get_by_text("several countries (CH, DE)")).to_be_visible()
+        page.close()
+    (batch,) = garant_json("credit batch list")
+    assert "several countries (CH, DE)" in run(f"credit batch list {batch['batch']}").output

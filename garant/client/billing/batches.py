@@ -35,6 +35,7 @@ class _Amount(Answer):
     subscription: str
     amount: MoneyText
     currency: str
+    country: str = Field(description="The code of the customer's country; empty without billing details")
 
 
 class CreditToBatch(_Amount):
@@ -53,6 +54,8 @@ class CreditsToBatch(Answer):
     credits: list[CreditToBatch]
     count: int
     totals: dict[str, MoneyText] = Field(description="By currency")
+    currencies: list[str] = Field(description="Of all credits to deduct, whatever the filter")
+    countries: list[str] = Field(description="Of all credits to deduct, whatever the filter")
     more_after: int | None = Field(description="The `after` of the next page")
     restored_at: TimeText | None = Field(description=_RESTORED)
 
@@ -75,9 +78,10 @@ class BatchResponse(Answer):
 class BatchDetails(BatchResponse):
     lines: list[BatchLine]
     warnings: dict[str, list[str]] = Field(
-        description="What to check before the import. fallen: the credit notes for more than is due now"
+        description="What to check before the import. fallen: the credit notes for more than is due now. "
+        "countries: those of the customers, if there are several, because a file has one tax rate"
     )
-    options: ImportOptions = Field(description="Those of its last download, or else of the latest batch")
+    options: ImportOptions = Field(description="Those last used; the tax only of a batch in this currency")
     restored_at: TimeText | None = Field(description=_RESTORED)
 
 

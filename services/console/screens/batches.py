@@ -27,15 +27,16 @@ def show(request: StaffRequest, after: str = "") -> Response:
 
 
 @SCREEN.get("/new")
-def show_new(request: StaffRequest, after: int = 0) -> Response:
+def show_new(request: StaffRequest, after: int = 0, currency: str = "", country: str = "") -> Response:
     """The credits to choose for a batch."""
-    waiting = request.billing.call(batches.LIST_CREDITS_TO_BATCH, after=after, timeout_s=60)
+    only = {"currency": currency, "country": country}
+    waiting = request.billing.call(batches.LIST_CREDITS_TO_BATCH, after=after, timeout_s=60, **only)
     request.customers.read_names(one.account for one in waiting.credits)
-    return request.render("new.html", waiting=waiting, after=after)
+    return request.render("new.html", waiting=waiting, after=after, only=only)
 
 
 @SCREEN.post("/new", Role.BILLING)
-def make(request: StaffRequest, after: int = 0) -> Response:
+def make(request: StaffRequest, after: int = 0, currency: str = "", country: str = "") -> Response:
     """Makes a batch of the chosen credits, if their amounts are still those that the person saw."""
     if credits := _read_ticked(request):
         with request.form.sending():
@@ -44,7 +45,7 @@ def make(request: StaffRequest, after: int = 0) -> Response:
             )
             return _go_to(request, made, "batch_made")
     request.form.refuse("", "none_chosen")
-    return show_new(request, after)
+    return show_new(request, after, currency, country)
 
 
 @SCREEN.get("/{batch}")

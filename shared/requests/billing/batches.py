@@ -9,12 +9,14 @@ from pydantic import Field
 from garant.client.billing.credits import MAX_CREDITS_AT_ONCE
 from shared.requests.billing.fields import Line, Money
 from shared.requests.request_body import RequestBody
-from shared.web.api import AnyId
+from shared.web.api import AnyId, Text
 from shared.web.paging import PageByNumber
 
 
 class BatchQuery(PageByNumber):
     limit: int = Field(default=MAX_CREDITS_AT_ONCE, ge=1, le=MAX_CREDITS_AT_ONCE)
+    currency: Text = ""
+    country: Text = Field(default="", description="The code of the customers' country")
 
 
 class MakeBatch(RequestBody):

@@ -303,6 +303,35 @@ def test_credits_that_should_wait_have_a_caution(desk):
     assert cautions(ELSEWHERE) == [None, "lapses"]
 
 
+def test_countries_and_currencies_are_kept_apart_for_the_tax(desk):
+    def listed(**only):
+        answer = desk.http.get("/credit-batches/next", params=only).json()
+        assert (answer["currencies"], answer["countries"]) == (["CHF", "EUR"], ["DE", "FR"])
+        return [one["country"] for one in answer["credits"]], answer["totals"]
+
+    for number, country in ((2, "DE"), (3, "FR")):
+        same = {"subscription": f"S-{number}", "account": f"A-{number}", "currency": "EUR"}
+        desk.start(**same)
+        desk.book(credit("20.00", **same))
+        desk.http.put(f"/customers/A-{number}", json={"name": "Acme", "country": country})
+    assert listed(currency="eur") == (["DE", "FR"], {"EUR": "40.00"})
+    assert listed(currency="EUR", country="FR") == (["FR"], {"EUR": "20.00"})
+    swiss, german = {CREDIT: "300.00"}, {"S-2/uptime/2025-11": "20.00"}
+    for key, (credits, prefilled, tax, warnings) in enumerate(
+        (
+            (swiss, "", "8.1%", {}),
+            (german, "", "19%", {}),
+            (desk.waiting(), "", "mixed", {"countries": ["DE", "FR"]}),
+            (swiss, "8.1%", "", {}),
+        )
+    ):
+        desk.clock.now += 1
+        made = desk.make(f"K-{key}", credits).json()
+        assert (made["options"]["tax"], made["warnings"]) == (prefilled, warnings)
+        desk.rows(made["batch"], tax=tax)
+        desk.post(made["batch"], "cancellation", reason="not-imported")
+
+
 def test_the_files_have_the_makers_columns_and_signs(desk):
     batch = desk.batch()
     assert "these have none: A-1" in desk.post(batch, "downloads", **XERO).json()["detail"]

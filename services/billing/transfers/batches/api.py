@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections import Counter
+import json
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Body, Query, Response
-from sqlalchemy import Connection, Engine, Row, func, select, update
+from sqlalchemy import Connection, Engine, Row, Select, func, or_, select, update
 
 from garant.client.billing.batches import BatchDetails, BatchResponse, CreditsToBatch, ImportOptions
 from garant.errors import Conflict
@@ -16,13 +17,13 @@ from garant.money import parse_amount
 from garant.time import DAY
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.write_offs.owed import read_owed
-from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules, iso_country
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import list_names
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.runtime.clock_jumps import read_clock_jump
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import batch_lines, credit_transfers, restores
+from services.billing.tables import batch_lines, credit_transfers, customers, restores
 from services.billing.transfers.batches.files import write_file
 from services.billing.transfers.batches.store import (
     cancel_batch,
@@ -91,14 +92,21 @@ def credit_batch_routes(
         with read_transaction(engine) as connection:
             is_listed = IS_TO_DEDUCT & (available and waits_for != "start")
             every = connection.execute(select(credit_transfers).where(is_listed).order_by("number")).all()
-            rest = [one for one in every if one.number > query.after]
+            countries = _read_countries(connection, select(_transfer.account).where(is_listed))
+            chosen = [one for one in every if query.currency.upper() in ("", one.currency)]
+            chosen = [one for one in chosen if query.country.upper() in ("", countries[one.account])]
+            rest = [one for one in chosen if one.number > query.after]
             shown = rest[: query.limit]
             return {
                 "is_available": available,
                 "waits_for": waits_for if available else None,
-                "credits": list(add_cautions(connection, shown)),
-                "count": len(every),
-                "totals": _add_up(every),
+                "credits": [
+                    one | {"country": countries[one["account"]]} for one in add_cautions(connection, shown)
+                ],
+                "count": len(chosen),
+                "totals": _add_up(chosen),
+                "currencies": sorted({one.currency for one in every}),
+                "countries": sorted(set(countries.values()) - {""}),
                 "more_after": shown[-1].number if len(rest) > len(shown) else None,
                 "restored_at": find_restore(connection),
             }
@@ -127,11 +135,9 @@ def credit_batch_routes(
     @routes.get("/{batch}", response_model=BatchDetails)
     def show(batch: AnyId) -> dict[str, Any]:
         """Shows a batch with its lines."""
-        last = select(_line.options).where(_line.options.is_not(None)).order_by(_line.made_at.desc()).limit(1)
         with read_transaction(engine) as connection:
             lines = read_lines(connection, batch)
-            options = ImportOptions.model_validate_json(lines[0].options or connection.scalar(last) or "{}")
-            more = {"options": options, "restored_at": find_restore(connection)}
+            more = {"options": _read_options(connection, lines), "restored_at": find_restore(connection)}
             return _describe(lines) | _check_lines(connection, lines) | more
 
     @routes.post("/{batch}/downloads", response_class=Response)
@@ -167,15 +173,40 @@ def _add_up(rows: Sequence[Row[Any]]) -> dict[str, int]:
     return dict(sorted(totals.items()))
 
 
+def _read_options(connection: Connection, lines: Sequence[Row[Any]]) -> ImportOptions:
+    """Returns the options of the batch's last download, or else those of the latest batch. A tax rate is
+    taken over only between batches that have one and the same currency."""
+    last = select(_line.options).where(_line.options.is_not(None)).order_by(_line.made_at.desc()).limit(1)
+    foreign = select(_line.batch).where(or_(*(_line.currency != one for one in _add_up(lines))))
+    latest, alike = (
+        ImportOptions.model_validate_json(lines[0].options or connection.scalar(query) or "{}")
+        for query in (last, last.where(_line.batch.not_in(foreign)))
+    )
+    return latest.model_copy(update={"tax": alike.tax})
+
+
+def _read_countries(connection: Connection, accounts: Select[str] | list[str]) -> dict[str, str]:
+    """Returns the customers' countries by account, and "" for an account without billing details."""
+    rows = connection.execute(select(customers).where(customers.c.account.in_(accounts)))
+    return defaultdict(
+        str, {row.account: iso_country(json.loads(row.details).get("country", "CH")) for row in rows}
+    )
+
+
 def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str, Any]:
     """Compares the open lines with what billing knows now. Returns all lines, and the warnings."""
     open_lines = [one for one in lines if one.state == "open"]
     balances = read_balances(connection, (one.credit for one in open_lines))
     due = {credit: 0 if one.held else max(one.open, 0) for credit, one in balances.items()}
     fallen = {one.number: due[one.credit] for one in open_lines if due.get(one.credit, inf) < one.amount}
-    warnings = {"fallen": list(fallen)}
+    countries = _read_countries(connection, [one.account for one in lines])
+    of_file = sorted({countries[one.account] for one in open_lines} - {""})
+    warnings = {"fallen": list(fallen), "countries": of_file if len(of_file) > 1 else []}
     return {
-        "lines": [one._asdict() | {"due": fallen.get(one.number)} for one in lines],
+        "lines": [
+            one._asdict() | {"due": fallen.get(one.number), "country": countries[one.account]}
+            for one in lines
+        ],
         "warnings": {name: found for name, found in warnings.items() if found},
     }
 
