@@ -90,6 +90,7 @@ class LedgerEntryResponse(Answer):
         description="Whether the entry is on hold until staff release it, such as for exceeding a daily limit"
     )
     undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
+    is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 

@@ -93,6 +93,7 @@ class OwnEntry(Answer):
         description="The number of the invoice on which another billing system deducted the amount"
     )
     undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
+    is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 

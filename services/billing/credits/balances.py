@@ -100,6 +100,10 @@ class LedgerEntry(Struct, frozen=True):
         return (self.settlement_key or "").startswith(UNDONE)
 
     @property
+    def is_offset(self) -> bool:
+        return self.note == OFFSET_NOTE
+
+    @property
     def undo_reason(self) -> str | None:
         return self.note if self.is_undo else None
 

@@ -17,7 +17,6 @@ from msgspec.structs import replace
 from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure, RollForwardKind
 from garant.events.billing import GOODWILL
 from services.billing.credits.balances import (
-    OFFSET_NOTE,
     RESTORED,
     UNDONE,
     CreditBalance,
@@ -132,7 +131,7 @@ def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
             if entry.amount < 0:  # a reversal counts where the write-off before it did
                 write_off = "declined" if (entry.note or "").startswith("declined") else "written_off"
             yield write_off
-        elif _name_document(entry) or entry.note == OFFSET_NOTE:
+        elif _name_document(entry) or entry.is_offset:
             yield "deducted"
         else:  # a settlement by hand pays the customer, or waives the customer's debt
             yield "paid_out" if (entry.amount < 0) != entry.is_undo else "written_off"
@@ -148,7 +147,7 @@ def _name_document(entry: LedgerEntry) -> str | None:
 
 def _name_kind(entry: LedgerEntry) -> RollForwardKind | None:
     is_paid_before = (entry.settlement_key or "").removeprefix(UNDONE).startswith("paid-before/")
-    return "paid_before" if is_paid_before else "offset" if entry.note == OFFSET_NOTE else None
+    return "paid_before" if is_paid_before else "offset" if entry.is_offset else None
 
 
 def sum_rows(rows: Iterable[RollForwardRow]) -> dict[str, dict[str, int]]:

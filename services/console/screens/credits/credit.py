@@ -137,7 +137,8 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
     """What happened to a credit, in order: its ledger entries, its releases and its claim."""
     lines = []
     for one in record.entries:
-        note = one.decline_reason if one.kind == "write-off" else one.note  # a forfeit's note is in English
+        # The notes of a forfeit and of an offset are in English.
+        note = one.decline_reason if one.kind == "write-off" or one.is_offset else one.note
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
         lines.append(CreditStep(one.booked_at, name_entry(one), one.author, note, one.amount, one.invoice))
@@ -158,7 +159,11 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     is_less = entry.amount.startswith("-")
     if entry.kind == "credit" and (entry.revision or 0) > 1:
         return "lowered" if is_less else "conditions" if entry.amount == "0.00" else "raised"
-    if entry.kind == "deduction" or (entry.kind == "settlement" and entry.document):
+    if entry.is_offset:
+        return "offset" if is_less else "excess_offset"
+    if entry.kind == "settlement" and entry.document:
+        return "deducted_elsewhere" if is_less else "taken_back_elsewhere"
+    if entry.kind == "deduction":
         return "deduction" if is_less else "taken_back"
     if entry.decline_reason is not None:
         return "declined" if is_less else "decline_lowered" if entry.decline_reason else "reinstated"

@@ -1,0 +1,53 @@
+"""A credit's page says what happened to it, for staff and for the customer."""
+
+import re
+
+import pytest
+
+from garant.money import Amount
+from services.billing.invoices.settlements import settle_credit
+from services.billing.transfers.jobs import _offset_credits
+from shared.database import write_transaction
+from tests.billing.helper import credit
+from tests.console.console import new_console, sign_in
+from tests.console.portal import new_portal
+from tests.console.portal_services import portal_services
+
+LOWERED, OFFSET = "S-4/uptime/2026-10", "S-4/uptime/2026-11"
+
+
+@pytest.fixture(scope="module")
+def services(tmp_path_factory):
+    with portal_services(tmp_path_factory.mktemp("history")) as running:
+        yield running
+
+
+@pytest.fixture
+def read(services, tmp_path):
+    """`read(credit, account)`: the words of the credit's page in the console, and in the portal."""
+    console = new_console(tmp_path, services.clock)
+    sign_in(console, "aude")
+
+    def read_pages(name, account):
+        pages = (
+            site.get(f"/credits/{name}") for site in (console, new_portal(account, clock=services.clock))
+        )
+        return [" ".join(re.sub(r"<[^>]*>", " ", page.text).split()) for page in pages]
+
+    return read_pages
+
+
+def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_be_an_invoice(services, read):
+    billing, own = services.billing, {"subscription": "S-4", "account": "basic", "rule": "none"}
+    billing.book(credit("50.00", period="2026-10", **own))
+    settle_credit(billing.engine, "S-4", LOWERED, Amount(50_00), "K", "-", billing.clock, document="CN-7")
+    billing.book(credit("-30.00", total="20.00", revision=2, period="2026-10", **own))
+    billing.book(credit("30.00", period="2026-11", **own))
+    with write_transaction(billing.engine) as connection:
+        _offset_credits(connection, "S-4", billing.clock())
+    for page in read(LOWERED, "basic"):
+        assert "CHF 50.00 deducted on invoice or credit note CN-7" in page
+        assert "Excess of CHF 30.00 offset against another credit" in page
+    for page in read(OFFSET, "basic"):
+        assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page
+        assert "settled manually" not in page
