@@ -3,8 +3,10 @@ means is in the services' `restore_database.py`."""
 
 from __future__ import annotations
 
+from contextvars import copy_context
 from typing import Literal
 
+from garant.client.author import set_author
 from services.billing.restore import database as billing
 from services.support.tickets import restore_database as support
 from shared.settings import HomeSettings, KafkaSettings
@@ -21,7 +23,8 @@ def align_database(
     Raises NotAligned if the service still runs or if database and Kafka do not belong together,
     InvalidRequest for a `last_invoice` that is none, DatabaseUnusable, RecordsMissing and PermissionMissing.
     """
-    home = HomeSettings().home
+    home, context = HomeSettings().home, copy_context()
+    context.run(set_author, None)  # what is recorded again is not the work of whoever restores it
     if service == "billing":
-        return "\n".join(billing.align_stopped(kafka, home, last_invoice, dumped_at))
-    return "\n".join(support.align_stopped(kafka, home))
+        return "\n".join(context.run(billing.align_stopped, kafka, home, last_invoice, dumped_at))
+    return "\n".join(context.run(support.align_stopped, kafka, home))

@@ -178,6 +178,7 @@ def _read_record(connection: Connection, account: str, credit: str, today: date)
         "owed": read_owed(connection, balance),
         "entries": [one if one.invoice in shown else replace(one, invoice=None) for one in entries],
         "claimed_on": None if claim is None else claim.asked_on,
+        "is_claim_restored": claim is not None and claim.author == "restore",
         "claimed_at": None if claim is None else claim.recorded_at,
         "event": read_last_revisions(connection, [credit])[credit],
     }

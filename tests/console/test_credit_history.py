@@ -5,13 +5,14 @@ import re
 import pytest
 
 from garant.money import Amount
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.invoices.settlements import settle_credit
 from services.billing.transfers.jobs import _offset_credits
 from shared.database import write_transaction
-from tests.billing.helper import credit
+from tests.billing.helper import RULES, credit
 from tests.console.console import new_console, sign_in
 from tests.console.portal import new_portal
-from tests.console.portal_services import portal_services
+from tests.console.portal_services import CLAIMABLE, portal_services
 
 LOWERED, OFFSET = "S-4/uptime/2026-10", "S-4/uptime/2026-11"
 
@@ -51,3 +52,9 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
     for page in read(OFFSET, "basic"):
         assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page
         assert "settled manually" not in page
+
+
+def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):
+    record_claim(services.billing.engine, "S-1", Claim(CLAIMABLE, "restore"), "C", RULES.zone, services.clock)
+    for page in read(CLAIMABLE, "A-1"):
+        assert ("the day of the request is no longer known" in page, "Claimed on" in page) == (True, False)

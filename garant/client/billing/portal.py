@@ -105,6 +105,7 @@ class OwnCreditRecord(OwnCredit):
     )
     entries: list[OwnEntry]
     claimed_on: date | None
+    is_claim_restored: bool = Field(default=False, description="Whether `claimed_on` is only an estimate")
     claimed_at: TimeText | None = Field(description="When the claim was recorded")
     event: dict[str, Any] = Field(
         description="The event of the credit's latest revision, as published on the topic sla.credits"

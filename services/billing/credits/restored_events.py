@@ -7,6 +7,7 @@ therefore never appears as open, and a released credit never appears as held. Th
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select
@@ -163,7 +164,8 @@ def _claim(
     claim, the customer must have made one. Only a `waiting` claim's author and date can be recovered.
 
     If staff caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
-    count as the customer's delay, which can make the credit lapse.
+    count as the customer's delay, which can make the credit lapse. A claim can be recorded after its deadline
+    although it was made in time, so an unknown date is never later than the deadline.
     """
     c, claim = ledger_entries.c, claims.c
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
@@ -179,11 +181,14 @@ def _claim(
         was_released = released.filter_by(released_at=at).exists() | (event.decision is not None)
         booked = select(func.min(c.booked_at)).where(*_of_credit(event.subscription, event.credit))
         asked_at = waiting.at if waiting else connection.scalar(booked.where(was_released)) or at
+        deadline = (
+            None if waiting else connection.scalar(needing.with_only_columns(credit_conditions.c.claim_until))
+        )
         connection.execute(
             insert(claims).values(
                 subscription=event.subscription,
                 credit=event.credit,
-                asked_on=local_date(asked_at, accepted_terms(connection).zone),
+                asked_on=min(local_date(asked_at, accepted_terms(connection).zone), deadline or date.max),
                 reason=None if waiting else "approved before the database was restored",
                 accepted=True,
                 author=waiting.author if waiting else "restore",
@@ -195,17 +200,17 @@ def _claim(
 def _settle(
     connection: Connection, event: CreditSettled, by: SettledBy | None, sequence: int, at: Instant
 ) -> None:
-    entry: dict[str, Any]
+    entry: dict[str, Any] = {"author": None}  # not whoever has caused the event to be booked now
     if (deduction := find_voided_deduction(connection, event) if by == "void" else None) is not None:
         of_line = {"invoice": deduction.invoice, "invoice_line": deduction.invoice_line}
-        entry = {"kind": "reversal", "reverses": deduction.sequence, **of_line}
+        entry |= {"kind": "reversal", "reverses": deduction.sequence, **of_line}
     else:
         key, note, document = _describe(event, by)
         c = ledger_entries.c
         with_key = select(c.sequence).where(c.subscription == event.subscription, c.settlement_key == key)
         if key is None or connection.execute(with_key).first() is not None:
             key = f"{RESTORED}{sequence}"
-        entry = {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
+        entry |= {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
         if event.decision:
             entry |= {"note": event.decision.reason, "author": event.decision.author}
     booked = select(*ledger_entries.c["cause", "period"]).where(*_of_credit(event.subscription, event.credit))

@@ -13,7 +13,7 @@ from garant.time import DAY, parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.conditions import find_conditions
 from services.billing.credits.balances import CreditBalance
-from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
 from services.billing.invoices.store import read_document
 from services.billing.tables import ledger_entries, write_offs
@@ -135,6 +135,19 @@ def test_the_time_until_a_claim_is_the_customers_own_delay(billing, rules, booke
     billing.clock.now = now
     billing.claim(on=asked_on)
     assert refunds(billing, rules) == ["30.00"] * is_owed
+
+
+def test_a_claim_that_was_recorded_after_its_deadline_is_not_late_after_a_restore(billing, rules):
+    billing = Restorable(billing.engine, billing.clock)
+    issue_on(billing, "2025-12-01", rules)
+    now, billing.clock.now = billing.clock.now, parse_instant("2025-11-28T05:00:00Z")
+    billing.book(credit("30.00", claim={"until": "2025-11-30"}, **LOST))
+    billing.clock.now = now
+    billing.dump()
+    billing.claim(on="2025-11-29")
+    billing.restore()
+    assert [str(claim.asked_on) for claim in billing.read(list_claims, "S-1")] == ["2025-11-30"]
+    assert refunds(billing, rules) == ["30.00"]
 
 
 def test_a_voided_invoice_has_no_room_and_a_final_invoice_has(billing, rules):

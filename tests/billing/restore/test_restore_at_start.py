@@ -13,10 +13,12 @@ from msgspec.structs import replace
 
 from cli.archive.align_database import align_database
 from cli.local.ports import free_port
+from garant.client.author import current_author, set_author
 from garant.events import SubscriptionChanged
 from garant.events.sla import QuarterFigures
 from garant.events.terms import terms_event
 from services.billing.app import issue_and_update_gauges
+from services.billing.credits.ledger import read_entries
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.restore.database import restore_database
 from services.billing.restore.history import list_restores
@@ -209,3 +211,22 @@ def test_goodwill_comes_back_whether_kafka_or_the_database_has_lost_it(
     assert (it.open_amounts(), len(it.published())) == ({id: "20.00"}, 1)
     assert len(it.read(list_restores)) == 1  # the dump is older than the first restore
     assert it.read(list_restores)[0][1] == it.published(EVENT_OUTBOX)[-1].recorded_at
+
+
+def test_what_is_booked_again_does_not_name_whoever_restores_it(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    it.dump()
+    it.book(credit("20.00"))
+    it.settle(CREDIT, "20.00")
+    lose_database(it, topics)
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", str(it.engine.url))
+    set_author("root")
+    try:
+        align_database(topics, "billing", dumped_at=1_000)
+        assert current_author() == "root"
+    finally:
+        set_author(None)
+    assert [entry.author for entry in it.read(read_entries, "S-1")] == [None, None]
+    assert [until for _, until in it.read(list_restores)] == [1_000]
