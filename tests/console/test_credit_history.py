@@ -52,6 +52,8 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
     for page in read(OFFSET, "basic"):
         assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page
         assert "settled manually" not in page
+    assert "All or part of it was offset" in read(OFFSET, "basic")[1]
+    assert "has been deducted or paid out" in read(LOWERED, "basic")[1]
 
 
 def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):

@@ -133,6 +133,7 @@ def _credit_values(
         "must_be_claimed": credit.must_be_claimed and credit.total != 0,
         "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",
         "outcome": credit.outcome,
+        "offset": money(credit.offset or None),
         "declined": money(credit.declined or None),
         "decline_reason": credit.decline_reason,
         "decision": credit.decided_at and ("declined" if credit.declined else is_reinstated and "reinstated"),

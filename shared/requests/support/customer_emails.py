@@ -54,6 +54,7 @@ class AnnouncedCredit(BaseModel):
         description="ending: the subscription has an end, so that no invoice may follow. forfeits: the same, "
         "and then the credit is lost"
     )
+    offset: _Hundredths = Field(default=0, description="The part of `total` that covered an earlier excess")
     declined: _Hundredths = Field(default=0, description="It is not part of `total`")
     decline_reason: str | None = None
     decided_at: int | None = Field(default=None, description="Set if a decline or its withdrawal is the news")

@@ -23,6 +23,7 @@ from services.billing.runtime.clock_jumps import check_clock
 from services.billing.statements.emails import jobs as sender
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
+from services.billing.transfers.jobs import _offset_credits
 from services.support.contacts.contacts import put_contact
 from services.support.notifications import customer_emails
 from services.support.subscriptions.store import apply_subscription_event
@@ -411,3 +412,22 @@ async def test_goodwill_and_its_withdrawal_are_told_with_their_reasons(post):
     text = await post.text()
     assert "Taken back: Wrong customer" in text
     assert "recalculated" not in text
+
+
+@pytest.mark.parametrize(
+    ("amount", "expected"),
+    [
+        ("4.00", "Amount: CHF 4.00 Status: Offset against a credit that was lowered after its deduction."),
+        ("5.00", "Amount: CHF 5.00 Offset: CHF 4.00 of this was offset against a credit that was lowered"),
+    ],
+)
+async def test_a_credit_that_covers_an_earlier_excess_says_so(post, billing, amount, expected):
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    billing.settle(NOVEMBER, "10.00")
+    assert "Status: Already settled" in await post.text()
+    billing.book(credit("-4.00", total="6.00", revision=2, period="2026-11"))
+    billing.book(credit(amount, cause="outage", period="2026-11-05T08:00:00.000Z"))
+    post.in_billing(_offset_credits, "S-1", billing.clock())
+    assert expected in await post.text()
