@@ -15,6 +15,19 @@ from garant.client.billing.roll_forward import GET_ROLL_FORWARD, ROLL_FORWARD_FI
 from shared.figures.report_csv import CSV_FORMATS
 from shared.figures.roll_forward_csv import write_roll_forward_csv
 
+_WORDS = {
+    "opening": "opening balance",
+    "closing": "closing balance",
+    "held": "on hold",
+    "unclaimed": "not claimed yet",
+    "expected": "still expected",
+    "paid_before": "paid before Garant",
+}
+
+
+def _name(key: str) -> str:
+    return _WORDS.get(key, key.replace("_", " "))
+
 
 @click.command("roll-forward")
 @click.option("--month", type=MONTH, help="A month, such as 2027-01. Default: the last one that has ended.")
@@ -65,10 +78,14 @@ def show_roll_forward(
         click.echo(f"Credits from {report.first_day} to {report.last_day} ({report.zone})\n")
         if figure:
             columns = ("figure", "day", "account", "credit", "document", "amount", "currency", "kind")
-            print_rows(map(dict, report.rows), columns)
+            rows = (
+                {**row, "figure": _name(row.figure), "kind": row.kind and _name(row.kind)}
+                for row in report.rows
+            )
+            print_rows(rows, columns)
         elif sums := report.currencies:
             lines = (
-                {"figure": name, **{currency: sums[currency][name] or "unknown" for currency in sums}}
+                {"figure": _name(name), **{code: sums[code][name] or "unknown" for code in sums}}
                 for name in ROLL_FORWARD_FIGURES
             )
             print_rows(lines, ["figure", *sums])

@@ -76,8 +76,9 @@ def test_an_expected_credit_becomes_one_that_was_booked_later_and_nothing_else_c
     it.billing.clock.now = it.reported.follow().story.now
     it.billing.book(concluded)
     assert figures("--from", "2026-11-01", "--to", "2026-11-30") == fixed | {"booked_later": "3.29"}
-    assert re.search(r"closing +1200.50", run().stdout)
-    assert re.search(r"paid_out +2026-11-01 +A-1 +S-1/uptime/2026-10", run("--rows", "paid_out").stdout)
+    assert re.search(r"closing balance +1200.50", run().stdout)
+    assert ("booked later" in run().stdout, "_" in run().stdout) == (True, False)
+    assert re.search(r"paid out +2026-11-01 +A-1 +S-1/uptime/2026-10", run("--rows", "paid_out").stdout)
     assert (run().stderr, "provisional" in run("--month", "2026-12").stderr) == ("", True)
 
 
@@ -168,7 +169,7 @@ def test_rows_without_a_document_say_what_they_are_but_quote_no_reason(it):
         ("deducted", "30.00", "offset"),
         ("paid_out", "-7.00", "paid_before"),
     ]
-    assert re.search(r"-7.00 +CHF +paid.before", run(*arguments).stdout)
+    assert re.search(r"-7.00 +CHF +paid before Garant", run(*arguments).stdout)
     page = it.console.get(f"{PAGE}?from=2026-11-01&to=2026-12-31&figure=all").text
     assert [page.count(text) for text in ("Offset between credits", "Paid before Garant", "Vera")] == [
         2,
