@@ -101,12 +101,14 @@ def settle_batch(batch: str, rejected: tuple[str, ...], yes: bool) -> None:
 @app.command("cancel")
 @click.argument("batch")
 @click.option("--reason", required=True, type=click.Choice(["not-imported", "deleted"]))
-def cancel_batch(batch: str, reason: str) -> None:
+@click.option("--line", "lines", multiple=True, metavar="NUMBER", help="Only this credit note.")
+def cancel_batch(batch: str, reason: str, lines: tuple[str, ...]) -> None:
     """Return the credits of BATCH to the list.
 
     Was it imported? Then settle it instead, or first delete its credit notes in your billing system.
+    With --reason deleted, a settled batch is reversed.
     """
-    _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason}, timeout_s=600))
+    _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason, "lines": lines}, timeout_s=600))
 
 
 def _join(totals: dict[str, str]) -> str:

@@ -185,3 +185,22 @@ def test_staff_filter_by_country_and_are_warned_of_several(browser, start_consol
         page.close()
     (batch,) = garant_json("credit batch list")
     assert "several countries (CH, DE)" in run(f"credit batch list {batch['batch']}").output
+
+
+def test_staff_reverse_lines_of_a_settled_batch(browser, start_console, billing):
+    batch = garant("credit batch make --key january").splitlines()[-1].split()[0]
+    garant(f"credit batch settle {batch}")
+    with others_away() as others:
+        kafka = others["GARANT_SLA_URL"].removeprefix("http://")
+        page = open_page(browser, start_console(**others, GARANT_KAFKA_BOOTSTRAP=kafka), f"/batches/{batch}")
+        page.get_by_label("Customer 2").check()
+        page.get_by_text("Cancel the batch or its ticked lines").click()
+        page.get_by_role("button", name="Confirm").click()
+        expect(page.get_by_role("alert")).to_be_visible()
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("Reason").select_option("deleted")
+        page.get_by_role("button", name="Confirm").click()
+        expect(page.get_by_text("Lines cancelled.")).to_be_visible()
+        assert [billing.open_amounts(one).popitem()[1] for one in ("S-1", "S-2")] == ["0.00", "200.00"]
+        page.close()
+    assert "is cancelled" in garant(f"credit batch cancel {batch} --reason deleted --line {batch}-001")

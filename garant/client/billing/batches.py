@@ -41,7 +41,8 @@ class _Amount(Answer):
 class CreditToBatch(_Amount):
     caution: str | None = Field(
         description="Why the credit should wait. quiet: it is in a quiet period. sent: a connector has sent "
-        "it to a system. lapses: it is about to be written off. incomplete: revisions are missing"
+        "it to a system. lapses: it is about to be written off. incomplete: revisions are missing. "
+        "declined: it was declined, but a credit note or a correction has lifted the decline"
     )
 
 

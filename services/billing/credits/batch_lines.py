@@ -24,7 +24,10 @@ def find_open_line(connection: Connection, credit: str) -> Row[Any] | None:
 
 def settle_line(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
     """Marks the line with the credit note `document` as settled, and returns whether there is such a line.
-    Raises Conflict for any other settlement of a credit that is in an open batch."""
+    Raises Conflict for any other settlement of a credit that is in an open batch. The reversal of a whole
+    credit note cancels its line, and returns False."""
+    if _mark_reversed(connection, credit, amount, document):
+        return False
     line = find_open_line(connection, credit)
     if line is not None and (line.number, line.amount) != (document, amount):
         raise Conflict(
@@ -40,11 +43,17 @@ def _mark_settled(connection: Connection, credit: str, amount: int, document: st
     return bool(document and connection.execute(unsettled.values(state="settled")).rowcount)
 
 
+def _mark_reversed(connection: Connection, credit: str, amount: int, document: str | None) -> bool:
+    settled = update(batch_lines).filter_by(number=document, credit=credit, amount=-amount, state="settled")
+    return bool(document and amount < 0 and connection.execute(settled.values(state="cancelled")).rowcount)
+
+
 def restore_line(connection: Connection, event: BillingEvent) -> None:
     """Repeats what a lost `event` did to a batch. This does not wait for the ledger to have the credit
     again, so that the credit is never offered for a second batch."""
     if isinstance(event, CreditSettled):
         _mark_settled(connection, event.credit, event.amount, event.document)
+        _mark_reversed(connection, event.credit, event.amount, event.document)
     elif (decision := event.decision) and decision.kind == BATCH:
         number, _, text = decision.reason.partition(" ")
         if decision.amount:

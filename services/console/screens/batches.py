@@ -87,16 +87,15 @@ def settle(request: StaffRequest, batch: str) -> Response:
 
 @SCREEN.post("/{batch}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, batch: str) -> Response:
-    """Cancels the batch, or settles it if the other system keeps its credit notes."""
+    """Cancels the batch or its ticked lines, or settles it if the other system keeps its credit notes."""
     reason = request.form.choice("reason", ("not-imported", "deleted", "imported"))
     if reason == "imported":
         return settle(request, batch)
     if reason:
         with request.form.sending():
-            cancelled = request.billing.call(
-                batches.CANCEL_BATCH, batch, body={"reason": reason}, timeout_s=600
-            )
-            return _go_to(request, cancelled, "batch_cancelled")
+            body = {"reason": reason, "lines": [*_read_ticked(request)]}
+            cancelled = request.billing.call(batches.CANCEL_BATCH, batch, body=body, timeout_s=600)
+            return _go_to(request, cancelled, "lines_cancelled" if body["lines"] else "batch_cancelled")
     return show_batch(request, batch)
 
 

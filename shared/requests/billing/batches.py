@@ -30,3 +30,4 @@ class SettleBatch(RequestBody):
 
 class CancelBatch(RequestBody):
     reason: Literal["not-imported", "deleted"] = Field(description="Why the other system has no credit notes")
+    lines: list[Line] = Field(default=[], description="The numbers of the credit notes; by default all")

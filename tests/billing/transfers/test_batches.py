@@ -103,7 +103,7 @@ def test_a_batch_is_made_and_settled_once_and_a_rise_follows_in_the_next(desk):
     assert [desk.post(batch, "settlement").status_code for _ in range(2)] == [201, 200]
     assert desk.deducted() == [(f"{CREDIT}#1", f"{batch}-001", 300_00)]
     assert desk.waiting() == {CREDIT: "50.00"}
-    assert desk.post(batch, "cancellation", reason="deleted").status_code == 409
+    assert desk.post(batch, "cancellation", reason="not-imported").status_code == 409
     changes = [(one["action"], one["subject"]) for one in desk.http.get("/activity").json()]
     assert sorted(changes) == [("batch.made", batch), ("batch.settled", batch)]
 
@@ -172,6 +172,51 @@ def test_an_open_batch_warns_of_a_line_for_more_than_is_due(desk, change, due):
     assert (shown["lines"][0]["due"], shown["warnings"]) == (due, {"fallen": [f"{batch}-001"]} if due else {})
     settled = desk.post(batch, "settlement").json()
     assert (settled["lines"][0]["due"], settled["warnings"]) == (None, {})
+
+
+@pytest.mark.parametrize("is_dump_settled", [False, True])
+@pytest.mark.parametrize(
+    ("change", "due"),
+    [(id, ["300.00"]), (_withdraw, []), (_hold, []), (Desk.decline, ["300.00"]), (_need_claim, ["350.00"])],
+)
+def test_a_settled_batch_is_reversed_once_and_stays_so_after_a_restore(desk, change, due, is_dump_settled):
+    desk.limits = CreditLimits(0, 0, "UTC") if change is _hold else desk.limits  # the restore books by these
+    desk.dump()
+    batch = desk.batch()
+    change(desk)
+    desk.post(batch, "settlement")
+    if is_dump_settled:
+        desk.dump()
+    assert [desk.post(batch, "cancellation", reason="deleted").status_code for _ in range(2)] == [201, 200]
+    waiting = desk.waiting()
+    desk.restore()
+    assert desk.post(batch, "cancellation", reason="deleted").status_code == 200
+    assert [tuple(one) for _, *one in desk.deducted()] == [
+        (f"{batch}-001", 300_00),
+        (f"{batch}-001", -300_00),
+    ]
+    assert (desk.http.get(f"/credit-batches/{batch}").json()["state"], desk.verify()) == ("cancelled", [])
+    assert list(desk.waiting().values()) == list(waiting.values()) == due
+    if change is Desk.decline:
+        assert desk.http.get("/credit-batches/next").json()["credits"][0]["caution"] == "declined"
+        desk.decline()
+        assert desk.waiting() == {}
+
+
+@ON_BOTH
+def test_one_line_is_reversed_while_its_credit_s_rise_is_in_an_open_batch(desk):
+    desk.book(credit("20.00", period="2025-12"))
+    desk.post(first := desk.batch(), "settlement")
+    desk.book(credit("50.00", total="350.00", revision=2))
+    second = desk.batch("K-2")
+    assert desk.post(first, "cancellation", reason="deleted", lines=[f"{first}-001", "x"]).status_code == 404
+    assert len(desk.deducted()) == 2
+    left = desk.post(first, "cancellation", reason="deleted", lines=[f"{first}-001"]).json()
+    assert (left["state"], [one["state"] for one in left["lines"]]) == ("settled", ["cancelled", "settled"])
+    desk.post(second, "settlement")
+    assert desk.waiting() == {CREDIT: "300.00"}
+    desk.post(desk.batch("K-3"), "settlement")
+    assert (desk.open_amounts(), desk.verify()) == ({CREDIT: "0.00", DECEMBER: "0.00"}, [])
 
 
 def test_a_line_whose_reference_a_payout_has_used_is_settled_under_its_number(desk):

@@ -30,6 +30,7 @@ from services.billing.transfers.batches.store import (
     make_batch,
     read_balances,
     read_lines,
+    reverse_batch,
     settle_batch,
 )
 from services.billing.transfers.jobs import plan_transfers
@@ -75,6 +76,7 @@ def credit_batch_routes(
                 "incomplete": balance.incomplete,
                 "sent": transfer.system not in (None, NO_CONNECTOR) or transfer.written,
                 "lapses": may_lapse and transfer.amount > read_owed(connection, balance),
+                "declined": balance.decline_reason and not balance.declined,
                 "quiet": transfer.subscription in quiet,
             }
             yield transfer._asdict() | {"caution": next(filter(cautions.get, cautions), None)}
@@ -159,9 +161,11 @@ def credit_batch_routes(
         return answer(batch, settle_batch(engine, batch, clock, body.rejected), response)
 
     @routes.post("/{batch}/cancellation", status_code=201, response_model=BatchDetails)
-    def cancel(batch: AnyId, _body: CancelBatch, response: Response) -> dict[str, Any]:
-        """Returns the credits of a batch to the list. A batch that stays imported must be settled instead."""
-        return answer(batch, cancel_batch(engine, batch, clock), response)
+    def cancel(batch: AnyId, body: CancelBatch, response: Response) -> dict[str, Any]:
+        """Returns the credits of a batch to the list. A batch that stays imported must be settled instead.
+        With the reason "deleted", settled lines are reversed."""
+        step = reverse_batch if body.reason == "deleted" else cancel_batch
+        return answer(batch, step(engine, batch, clock, body.lines or None), response)
 
     return routes
 

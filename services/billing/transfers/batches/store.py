@@ -99,25 +99,56 @@ def _publish(connection: Connection, balance: CreditBalance, amount: int, reason
     publish_approved(connection, balance, lambda: now, decision)
 
 
+def _choose_lines(connection: Connection, batch: str, numbers: Collection[str] | None) -> list[Row[Any]]:
+    lines = [one for one in read_lines(connection, batch) if numbers is None or one.number in numbers]
+    if unknown := set(numbers or ()) - {one.number for one in lines}:
+        raise NotFound(f"{batch} has no credit note {min(unknown)}; nothing was changed")
+    return lines
+
+
 def cancel_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[str] | None = None) -> bool:
     """Returns the credits of a batch's open lines, or of its credit notes `numbers`, to the list. Returns
     whether that changed anything. Raises NotFound, and Conflict for what is settled."""
     with write_transaction(engine) as connection:
         lock_names(connection, {one.subscription for one in read_lines(connection, batch)})
-        lines = [one for one in read_lines(connection, batch) if numbers is None or one.number in numbers]
-        if unknown := set(numbers or ()) - {one.number for one in lines}:
-            raise NotFound(f"{batch} has no credit note {min(unknown)}; nothing was changed")
+        lines = _choose_lines(connection, batch, numbers)
         open_lines = [one for one in lines if one.state == "open"]
         if (settled := [one for one in lines if one.state == "settled"]) and (numbers or not open_lines):
             raise Conflict(
-                f"{settled[0].number} is settled; if it was voided, record that with `garant credit settle`, "
-                "a negative amount and --document"
+                f"{settled[0].number} is settled; if it was voided, cancel it with the reason 'deleted'"
             )
         balances = read_balances(connection, (one.credit for one in open_lines))
         for line in open_lines:
             connection.execute(update(batch_lines).filter_by(number=line.number).values(state="cancelled"))
             _publish(connection, balances[line.credit], 0, line.number, clock())
     return bool(open_lines)
+
+
+def reverse_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[str] | None = None) -> bool:
+    """Like `cancel_batch`, but first books the reversal of each settled line, whose credit note was deleted
+    or voided. A repeat finishes what was interrupted."""
+    # The count makes the key new if a person has booked the same credit note again after a reversal.
+    of_note = _entry.subscription == _line.subscription, _entry.document == _line.number
+    query = select(batch_lines, select(func.count()).where(*of_note).scalar_subquery().label("entries"))
+    with read_transaction(engine) as connection:
+        _choose_lines(connection, batch, numbers)
+        settled = connection.execute(
+            query.filter_by(batch=batch, state="settled").order_by(_line.number)
+        ).all()
+    has_changed = False
+    for line in (one for one in settled if numbers is None or one.number in numbers):
+        key, reason = f"{line.number}/void/{line.entries}", f"{line.number} was deleted or voided"
+        has_changed |= settle_credit(
+            engine,
+            line.subscription,
+            line.credit,
+            Amount(-line.amount),
+            key,
+            reason,
+            clock,
+            document=line.number,
+        )
+    return cancel_batch(engine, batch, clock, numbers) or has_changed
 
 
 def settle_batch(engine: Engine, batch: str, clock: Clock, rejected: Collection[str] = ()) -> bool:
