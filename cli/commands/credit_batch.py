@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -20,6 +21,7 @@ _WARNINGS = {
     "import and settle with --rejected",
     "countries": "the customers are in several countries ({}), but a file has one tax rate. If their rates "
     "differ, cancel the batch, and make one for each --country",
+    "apostrophe": "these names get an apostrophe, so the import will not find their customers: {}",
 }
 
 
@@ -30,7 +32,7 @@ _WARNINGS = {
 @click.option("--country", help="Only customers in the country with this code.")
 @click.option("--dry-run", is_flag=True, help="Only list the credits.")
 @yes_option
-def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: str | None) -> None:
+def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: Any) -> None:
     """Freeze CREDITS in a batch; by default the first 500 to deduct that have no caution."""
     pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600, **only)]
     if pages[0].waits_for == "start":
@@ -84,7 +86,10 @@ def download_batch(batch: str, **options: str | None) -> None:
     file = BILLING.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", body)
     name = Path(file.headers["Content-Disposition"].split('"')[1]).name
     Path(name).write_bytes(file.body)
-    click.echo(f"written: {name}. Its amounts exclude tax; tax rate: {body['tax'] or 'none'}.")
+    advice = f"Its amounts exclude tax; tax rate: {body['tax'] or 'none'}"
+    click.echo(
+        f"written: {name}. {advice if details.state == 'open' else 'It is settled: do not import it'}."
+    )
 
 
 @app.command("settle")
@@ -129,5 +134,5 @@ def _read_and_warn(batch: str) -> batches.BatchDetails:
 
 def _warn_of_restore(at: str | None) -> None:
     if at:
-        advice = "first check that your billing system has no credit notes SLA-... for these credits"
+        advice = "first look in your billing system for all credit notes SLA-... since the day of the backup"
         click.echo(f"warning: billing was restored at {at}; {advice}", err=True)

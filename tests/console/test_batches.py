@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -49,11 +50,14 @@ def test_staff_make_download_and_settle_a_batch(browser: Browser, start_console:
         expect(page.get_by_text("3 credits · CHF 400.00 · EUR 200.00")).to_be_visible()
         expect(page.locator(".list :checked")).to_have_count(2)
         assert find_accessibility_problems(page) == []
+        expect(page.locator("output")).to_have_text("2 · CHF 100.00 · EUR 200.00")
         page.get_by_label("Select all").check()
+        expect(page.locator("output")).to_have_text("3 · CHF 400.00 · EUR 200.00")
         billing.book(credit("10.00", total="110.00", revision=2, **CALCULATION))
         page.get_by_role("button", name="Create batch").click()
         expect(page.get_by_role("alert")).to_contain_text(f"{CREDIT} has changed")
         expect(page.get_by_text("CHF 110.00")).to_be_visible()
+        expect(page.locator("output")).to_have_text("3 · CHF 410.00 · EUR 200.00")
         page.get_by_role("button", name="Create batch").click()
         page.get_by_label("File for").select_option("xero")
         page.get_by_role("button", name="Download").click()
@@ -71,6 +75,8 @@ def test_staff_make_download_and_settle_a_batch(browser: Browser, start_console:
         page.get_by_label("Customer 2").check()
         page.get_by_role("button", name="Settle batch").click()
         expect(page.get_by_text("2 credits · CHF 410.00")).to_be_visible()
+        expect(page.get_by_text("Left out")).to_be_visible()
+        expect(page.get_by_label("Tax rate")).to_be_hidden()
         assert [billing.open_amounts(one).popitem()[1] for one in ("S-1", "S-2")] == ["0.00", "200.00"]
         for answer, notice, left in (("deleted", "cancelled", "200.00"), ("imported", "settled", "0.00")):
             page.goto("/batches/new")
@@ -118,6 +124,7 @@ def test_the_command_makes_downloads_cancels_and_settles(billing, tmp_path, monk
     assert run(f"credit batch cancel {batch}").exit_code == 2
     assert "is settled; credits: 1" in garant(f"credit batch settle {batch} --rejected {batch}-002")
     assert [one["state"] for one in garant_json(f"credit batch list {batch}")] == ["settled", "cancelled"]
+    assert "It is settled: do not import it" in garant(f"credit batch download {batch}")
     assert "is in a batch already" in run(f"credit batch make {CREDIT} --key again").output
     other = garant("credit batch make S-3/uptime/2025-11 --key again").splitlines()[-1].split()[0]
     assert "is cancelled" in garant(f"credit batch cancel {other} --reason not-imported")
@@ -204,3 +211,15 @@ def test_staff_reverse_lines_of_a_settled_batch(browser, start_console, billing)
         assert [billing.open_amounts(one).popitem()[1] for one in ("S-1", "S-2")] == ["0.00", "200.00"]
         page.close()
     assert "is cancelled" in garant(f"credit batch cancel {batch} --reason deleted --line {batch}-001")
+
+
+def test_an_expired_credit_is_not_preselected_as_paid_before(console, sla_away):
+    billing = Billing(console.billing, SetClock("2026-01-15T12:00:00.000Z"))
+    billing.start()
+    billing.book(credit("30.00", claim={"until": "2025-12-31"}))
+    billing.book(credit("20.00", period="2025-12"))
+    page = console.get("/credits/paid-before?day=2026-01-01").text
+    assert re.findall(r'value="(\S+)" data-currency="CHF"( checked)?', page) == [
+        ("30.00", ""),
+        ("20.00", " checked"),
+    ]

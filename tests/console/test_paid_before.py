@@ -21,7 +21,11 @@ def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeyp
         page.get_by_role("link", name="Mark credits as paid before Garant").click()
         page.get_by_label("Earned before").fill("2026-12-01")
         page.get_by_role("button", name="Show credits").click()
+        expect(page.locator("output")).to_have_text("6 · CHF 20,066.29")
         page.get_by_label("CHF 11.00").uncheck()
+        expect(page.locator("output")).to_have_text("5 · CHF 20,055.29")
+        for expired in ("CHF 29.03", "CHF 9.68"):
+            page.get_by_label(expired).check()
         assert find_accessibility_problems(page) == []
         services.billing.book(
             credit("1.00", total="13.00", revision=2, period="2026-08", subscription=subscription)

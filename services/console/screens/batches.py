@@ -29,7 +29,7 @@ def show(request: StaffRequest, after: str = "") -> Response:
 @SCREEN.get("/new")
 def show_new(request: StaffRequest, after: int = 0, currency: str = "", country: str = "") -> Response:
     """The credits to choose for a batch."""
-    only = {"currency": currency, "country": country}
+    only: dict[str, Any] = {"currency": currency, "country": country}
     waiting = request.billing.call(batches.LIST_CREDITS_TO_BATCH, after=after, timeout_s=60, **only)
     request.customers.read_names(one.account for one in waiting.credits)
     return request.render("new.html", waiting=waiting, after=after, only=only)

@@ -366,6 +366,16 @@ function openHelp() {
   help.showModal();
 }
 
+/* Writes the number of ticked amounts, and their total in each currency, into data-ticked-total. */
+function addUpTicked() {
+  const output = document.querySelector("[data-ticked-total]");
+  if (!output) return;
+  const boxes = output.form.querySelectorAll("[data-currency]:checked"), cents = {};
+  for (const { value, dataset: { currency } } of boxes) cents[currency] = (cents[currency] ?? 0) + Math.round(value * 100);
+  const money = (currency) => (cents[currency] / 100).toLocaleString(document.documentElement.lang, { style: "currency", currency, currencyDisplay: "code" });
+  output.value = [boxes.length, ...Object.keys(cents).sort().map(money)].join(" · ");
+}
+
 if (document.body.dataset.person !== undefined) {
   document.addEventListener("keydown", pressKey);
   document.addEventListener("keydown", moveInPopover);
@@ -389,6 +399,7 @@ if (document.body.dataset.person !== undefined) {
   document.addEventListener("change", ({ target }) => { if (target.matches("[data-keep-file]")) keepFile(target); });
   document.addEventListener("change", ({ target }) => {
     if (target.matches("[data-tick-all]")) for (const box of target.form.querySelectorAll("li [type=checkbox]")) box.checked = target.checked;
+    addUpTicked();
   });
   document.body.addEventListener("htmx:beforeSend", showProgress);
   document.addEventListener("input", (event) => {
@@ -428,6 +439,7 @@ if (document.body.dataset.person !== undefined) {
   });
   /* At once: a reload that came before would take away what is wrong in a form. */
   document.body.addEventListener("htmx:afterSwap", ({ target, detail }) => {
+    addUpTicked();
     if (!target.closest("#matches")) restoreDrafts(isSentBack(detail.xhr) && detail.requestConfig.elt.id);
   });
   document.body.addEventListener("htmx:afterSettle", (event) => {
@@ -444,5 +456,6 @@ if (document.body.dataset.person !== undefined) {
   /* A page with data-waiting waits for something that no event announces. */
   setInterval(() => { if (!document.hidden && content().querySelector("[data-waiting]")) reload(); }, 4000);
   restoreDrafts();
+  addUpTicked();
   listen();
 }

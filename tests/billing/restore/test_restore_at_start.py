@@ -197,6 +197,16 @@ async def test_no_money_moves_before_kafka_has_answered_once(
     assert it.open_amounts() == {CREDIT: "20.00"}
 
 
+async def test_no_credit_is_offered_for_a_batch_before_kafka_has_answered_once(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path
+) -> None:
+    it.book(credit("20.00"))
+    away = topics.model_copy(update={"bootstrap": f"127.0.0.1:{free_port()}", "wait_s": 15})
+    async with run_service(away, str(it.engine.url), tmp_path, invoiced_by="api") as service:
+        listed = await first_answer(service, "GET", "/credit-batches/next")
+        assert (listed["waits_for"], await service.request("GET", "/transfers")) == ("start", [])
+
+
 def test_goodwill_comes_back_whether_kafka_or_the_database_has_lost_it(
     topics: KafkaSettings, it: Restorable
 ) -> None:

@@ -303,7 +303,7 @@ def test_a_lost_batch_s_numbers_are_not_used_again_and_a_restore_is_mentioned_fo
     lost = desk.batch()
     desk.load_dump()
     with write_transaction(desk.engine) as connection:
-        connection.execute(insert(restores).values(restored_at=desk.clock()))
+        connection.execute(insert(restores).values(restored_at=desk.clock(), intact_until=desk.clock()))
     made = desk.make().json()
     assert (made["batch"] != lost, made["restored_at"]) == (True, "2026-01-15T12:00:00.000Z")
     desk.clock.now += 31 * DAY
@@ -326,6 +326,18 @@ def test_the_list_is_planned_when_it_is_opened_unless_billing_must_wait(desk, tm
     assert listed() == ("clock", ["300.00"], ["300.00"])
     desk.clock.now -= DAY
     assert listed() == (None, ["350.00"], ["350.00"])
+
+
+@ON_BOTH
+def test_batches_are_listed_by_the_time_of_making(desk, monkeypatch):
+    made = []
+    for key in ("bbbbbb", "cccccc", "aaaaaa"):
+        desk.clock.now += 1
+        monkeypatch.setattr(store, "secrets", SimpleNamespace(token_hex=lambda _, key=key: key))
+        made.insert(0, desk.batch(key))
+        desk.post(made[0], "cancellation", reason="not-imported")
+    assert [one["batch"] for one in desk.http.get("/credit-batches").json()] == made
+    assert [one["batch"] for one in desk.http.get(f"/credit-batches?after={made[0]}").json()] == made[1:]
 
 
 def test_a_batch_that_stays_open_needs_a_person(desk):
@@ -381,6 +393,9 @@ def test_the_files_have_the_makers_columns_and_signs(desk):
     batch = desk.batch()
     assert "these have none: A-1" in desk.post(batch, "downloads", **XERO).json()["detail"]
     desk.name('=Müller, "Söhne"')
+    assert desk.http.get(f"/credit-batches/{batch}").json()["warnings"] == {
+        "apostrophe": ['=Müller, "Söhne"']
+    }
     assert (
         "needs: notation, account code, tax" in desk.post(batch, "downloads", format="xero").json()["detail"]
     )

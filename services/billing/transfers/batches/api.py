@@ -9,7 +9,7 @@ from math import inf
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Body, Query, Response
-from sqlalchemy import Connection, Engine, Row, Select, func, or_, select, update
+from sqlalchemy import Connection, Engine, Row, Select, desc, func, or_, select, tuple_, update
 
 from garant.client.billing.batches import BatchDetails, BatchResponse, CreditsToBatch, ImportOptions
 from garant.errors import Conflict
@@ -24,7 +24,7 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.runtime.clock_jumps import read_clock_jump
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import batch_lines, credit_transfers, customers, restores
-from services.billing.transfers.batches.files import write_file
+from services.billing.transfers.batches.files import FORMULA, write_file
 from services.billing.transfers.batches.store import (
     cancel_batch,
     make_batch,
@@ -115,10 +115,13 @@ def credit_batch_routes(
 
     @routes.get("", responses=PAGED, response_model=list[BatchResponse])
     def list_batches(page: Annotated[PageById, Query()], cut: CutPage) -> list[dict[str, Any]]:
-        """Lists the batches, those of the latest day first."""
-        ids = select(_line.batch).distinct().order_by(_line.batch.desc()).limit(page.limit + 1)
+        """Lists the batches, the latest first."""
+        order = _line.made_at, _line.batch
+        ids = select(_line.batch).group_by(*order).order_by(*map(desc, order)).limit(page.limit + 1)
         with read_transaction(engine) as connection:
-            found = connection.scalars(ids.where(_line.batch < page.after) if page.after else ids).all()
+            if page.after:
+                ids = ids.where(tuple_(*order) < (read_lines(connection, page.after)[0].made_at, page.after))
+            found = connection.scalars(ids).all()
             return [_describe(read_lines(connection, batch)) for batch in cut(found, page, str)]
 
     @routes.post("", status_code=201, response_model=BatchDetails)
@@ -206,6 +209,8 @@ def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str,
     countries = _read_countries(connection, [one.account for one in lines])
     of_file = sorted({countries[one.account] for one in open_lines} - {""})
     warnings = {"fallen": list(fallen), "countries": of_file if len(of_file) > 1 else []}
+    names = list_names(connection, {one.account for one in open_lines}, limit=None) if open_lines else ()
+    warnings["apostrophe"] = [name for _, name in names if FORMULA.match(name)]
     return {
         "lines": [
             one._asdict() | {"due": fallen.get(one.number), "country": countries[one.account]}

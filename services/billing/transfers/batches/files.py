@@ -33,7 +33,7 @@ _COLUMNS = {
 """The headings of each format, each with the value that its column gets. The other columns stay empty."""
 _REQUIRED = {"xero": ("notation", "account_code", "tax"), "quickbooks": ("notation",), "csv": ()}
 _MAX_QUICKBOOKS_NOTES = 100
-_FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
+FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
 
 
 def write_file(
@@ -74,4 +74,4 @@ def _write_csv(lines: Sequence[Row[Any]], names: Mapping[str, str], day: date, h
 
 def _guard(text: str, is_plain: bool) -> str:
     """An import keeps the apostrophe, so there only a formula gets one, and not an account code like 090."""
-    return as_text_cell(text) if is_plain else f"'{text}" if _FORMULA.match(text) else text
+    return as_text_cell(text) if is_plain else f"'{text}" if FORMULA.match(text) else text
