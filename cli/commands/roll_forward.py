@@ -25,8 +25,8 @@ _WORDS = {
 }
 
 
-def _name(key: str) -> str:
-    return _WORDS.get(key, key.replace("_", " "))
+def _name(key: str | None) -> str | None:
+    return key and _WORDS.get(key, key.replace("_", " "))
 
 
 @click.command("roll-forward")
@@ -78,10 +78,7 @@ def show_roll_forward(
         click.echo(f"Credits from {report.first_day} to {report.last_day} ({report.zone})\n")
         if figure:
             columns = ("figure", "day", "account", "credit", "document", "amount", "currency", "kind")
-            rows = (
-                {**row, "figure": _name(row.figure), "kind": row.kind and _name(row.kind)}
-                for row in report.rows
-            )
+            rows = (dict(row, figure=_name(row.figure), kind=_name(row.kind)) for row in report.rows)
             print_rows(rows, columns)
         elif sums := report.currencies:
             lines = (

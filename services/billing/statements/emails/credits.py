@@ -117,10 +117,8 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
             if (is_news or is_decided) and one.account == subscription.started.account:
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
-                offsets = (
-                    entry.amount for entry in entries if entry.is_offset and entry.credit == one.credit
-                )
-                credit.offset = max(-sum(offsets), 0)
+                own = (entry for entry in entries if entry.credit == one.credit)
+                credit.offset = max(-sum(entry.amount for entry in own if entry.is_offset), 0)
                 credits.append(credit)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax)
 
