@@ -361,7 +361,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
 @click.option("--amount", multiple=True, metavar="CHF=120.00", help="The total in each currency.")
 @author_option
 def mark_paid_before(day: str, kept: tuple[str, ...], amount: tuple[str, ...], author: str) -> None:
-    """Mark the credits that were earned before DAY as paid before Garant.
+    """Mark the credits from before DAY as paid before Garant.
 
     They are only listed unless --amount is exactly their total.
     """

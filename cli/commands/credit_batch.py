@@ -33,7 +33,10 @@ _WARNINGS = {
 @click.option("--dry-run", is_flag=True, help="Only list the credits.")
 @yes_option
 def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **only: Any) -> None:
-    """Freeze CREDITS in a batch; by default the first 500 to deduct that have no caution."""
+    """Freeze CREDITS in a batch.
+
+    By default it takes the first 500 to deduct that have no caution.
+    """
     pages = [BILLING.call(batches.LIST_CREDITS_TO_BATCH, timeout_s=600, **only)]
     if pages[0].waits_for == "start":
         raise click.ClickException("the list is not ready, because billing is starting; try again shortly")
@@ -77,7 +80,10 @@ def list_batches(batch: str | None, as_json: bool) -> None:
 @click.option("--tax", help="The name of the tax rate or code.")
 @click.option("--item", help="The product or service in QuickBooks.")
 def download_batch(batch: str, **options: str | None) -> None:
-    """Write BATCH to a file in this folder. Options that you leave out are those of the last download."""
+    """Write BATCH to a file in this folder.
+
+    Options that you leave out are those of the last download.
+    """
     details = _read_and_warn(batch)
     _warn_of_restore(details.restored_at)
     body = {
