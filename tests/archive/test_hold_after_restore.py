@@ -83,9 +83,10 @@ def test_resuming_says_so_if_nothing_is_to_be_issued(billing):
     assert f"{last}.\nNothing is waiting to be issued.\nInvoicing" in garant("invoice resume --yes", last)
 
 
-def test_nothing_waits_where_another_system_invoices(billing):
+def test_voids_wait_for_the_last_number_after_a_switch_to_another_system(billing):
     garant("seller issuer other")
-    assert "Invoicing" not in hold_after_restore(DUMPED_AT)
+    assert "garant invoice resume" in hold_after_restore(DUMPED_AT)
+    garant("invoice resume 2026-000005 --yes")
     assert BILLING.call(GET_HOLD) is None
 
 
