@@ -47,7 +47,7 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
     with write_transaction(billing.engine) as connection:
         _offset_credits(connection, "S-4", billing.clock())
     for page in read(LOWERED, "basic"):
-        assert "CHF 50.00 deducted on invoice or credit note CN-7" in page
+        assert "CHF 50.00 deducted on document CN-7" in page
         assert "Excess of CHF 30.00 offset against another credit" in page
     for page in read(OFFSET, "basic"):
         assert "CHF 30.00 offset against a credit that was lowered after its deduction" in page

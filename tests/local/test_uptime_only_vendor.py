@@ -88,7 +88,7 @@ def test_no_screen_speaks_of_a_feature_that_the_vendor_does_not_use(relay, tmp_p
             (installation.portal("fh103"), "paid out"),
         ):
             history = " ".join(browser.open_page(credit).text_content().split())
-            assert "GBP 30.00 deducted on invoice or credit note INV-0042" in history
+            assert "GBP 30.00 deducted on document INV-0042" in history
             assert f"GBP 5.00 {payout}" in history
 
         screens, in_console = find_words(installation.console(), "/today", STAFF_NEVER_READ)
