@@ -178,10 +178,8 @@ def test_the_ledger_books_every_row_of_a_program_that_follows_approved_totals(bi
         consumer.invoice(history.vendor)
         consumer.settle(history.vendor)
         history.vendor.work(1)
-    # An increase on hold that an offset has used up is never approved. The ledger has it as open elsewhere.
-    left = sum(one.open for one in history.balances())
-    assert consumer.deducted() + left == history.owed()
-    assert left == 0 or (left > 0 and any(one.needs_release for one in history.balances()))
+    assert consumer.deducted() == history.owed()
+    assert {one.open for one in history.balances()} == {0}
     assert -history.check_roll_forward()["deducted"] == consumer.deducted()
 
 

@@ -3,6 +3,8 @@ note of another billing system."""
 
 from __future__ import annotations
 
+from itertools import accumulate
+
 from sqlalchemy import Connection, Engine, select, update
 
 from garant.errors import Conflict, InvalidRequest, NotFound
@@ -22,6 +24,7 @@ from services.billing.credits.balances import (
 from services.billing.credits.batch_lines import settle_line
 from services.billing.credits.events import read_approved, record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
+from services.billing.credits.offsets import book_offsets, list_overruled
 from services.billing.credits.search import credit_subscription, read_credit
 from services.billing.credits.write_offs.declines import lower_decline
 from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
@@ -110,6 +113,7 @@ def settle_credit(
         left = balance.open + balance.written_off + (balance.claimable if is_paid_before else 0)
         if document is None and _is_on_lost_invoice(connection, balance, amount, key):
             return False
+        is_approved = False
         if document is not None and balance.cause != PRICE:
             is_approved = _follows_approvals(connection, balance, ledger, amount)
             if _is_deducted(connection, balance, amount, key, document, is_approved):
@@ -138,6 +142,9 @@ def settle_credit(
             note=reason,
             document=document,
         )
+        if is_approved and any(one.is_offset for one in ledger):
+            ledger = read_entries(connection, subscription)
+            book_offsets(connection, list_overruled(ledger, credit), ledger[-1], now)
         if any(one.written_off or one.declined for one in balances):
             reverse_write_offs(connection, subscription, now)
         if document is not None:
@@ -192,15 +199,16 @@ def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
     """Whether `amount` takes what the customer has got of a credit from one total on billing.credits to a
-    later one, or takes back no more than those totals have fallen.
+    later one, or takes back no more than those totals have fallen below the most that the customer had.
 
     A program that follows those totals knows nothing of offsets, and takes a decrease back on its own
-    invoice. Once that is booked, the next round of offsets evens the credits out again.
+    invoice. Booking that undoes the offset.
     """
     uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
     received = -sum(one.amount for one in uses if one.note != OFFSET_NOTE)
     approved = read_approved(connection, [balance.subscription])[balance.subscription, balance.credit]
-    fallen = -sum(event.amount for event in approved if event.amount < 0)
+    most = max(accumulate((-one.amount for one in uses if one.note != OFFSET_NOTE), initial=0))
+    fallen = sum(max(min(event.total - event.amount, most) - event.total, 0) for event in approved)
     taken_back = sum(one.amount for one in uses if one.amount > 0 and one.note != OFFSET_NOTE)
     if 0 < -amount <= min(fallen - taken_back, received):
         return True

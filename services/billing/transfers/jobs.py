@@ -20,9 +20,9 @@ from garant.client.billing.customers import SWISS
 from garant.errors import InvalidRequest
 from garant.money import Amount, format_amount
 from garant.time import DAY, Instant
-from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
-from services.billing.credits.events import record_use
+from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.offsets import book_offsets
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.quoted_figures import read_quoted_credits
 from services.billing.credits.search import read_credit, read_last_revisions
@@ -130,11 +130,7 @@ def _find_unplanned(connection: Connection, among: Among) -> dict[str, bool]:
 def _offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
     """Settles credits below zero with those above zero, and returns the balances after that."""
     entries = read_entries(connection, subscription)
-    for balance, amount in _list_offsets(compute_balances(entries)):
-        key = f"offset/{balance.credit}/{entries[-1].sequence}"
-        record_use(
-            connection, now, key, balance, -amount, kind="settlement", settlement_key=key, note=OFFSET_NOTE
-        )
+    book_offsets(connection, _list_offsets(compute_balances(entries)), entries[-1], now)
     return compute_balances(read_entries(connection, subscription))
 
 

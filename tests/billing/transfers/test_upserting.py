@@ -6,7 +6,7 @@ import json
 import pytest
 
 from garant.errors import Conflict, InvalidRequest
-from garant.events import CreditSettled
+from garant.events import CreditApproved, CreditSettled
 from garant.money import Amount
 from garant.time import DAY, MINUTE
 from services.billing.credits.limits import CreditLimits
@@ -171,6 +171,52 @@ def test_a_program_that_follows_totals_takes_a_decrease_back_once(billing, order
         vendor.report(CREDIT, -100_00, "once more", "INV-3")
 
 
+def follow_totals(vendor, program):
+    for _ in range(3):
+        program.invoice(vendor)
+        program.settle(vendor)
+        vendor.work()
+
+
+@pytest.fixture
+def offset(billing):
+    """A program has deducted 300.00, which has fallen to 200.00. Billing has offset that against 250.00."""
+    vendor, program = Vendor(billing), TotalsConsumer()
+    vendor.start()
+    vendor.grant(300_00)
+    follow_totals(vendor, program)
+    vendor.grant(200_00)
+    vendor.grant(250_00, "2025-12")
+    vendor.work()
+    return vendor, program
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["decrease first", "decrease last"])
+def test_a_decline_stands_although_the_program_deducts_what_was_offset(offset, order):
+    vendor, _ = offset
+    vendor.decline(OTHER)
+    for id, amount in [(CREDIT, -100_00), (OTHER, 100_00)][::order]:
+        assert vendor.report(id, amount, f"row {amount}", "INV-2")
+    approved = [one.event for one in vendor.published() if isinstance(one.event, CreditApproved)]
+    assert (approved[-1].credit, approved[-1].total) == (OTHER, 100_00)
+    assert list(vendor.open_amounts().values()) == ["0.00", "0.00"]
+
+
+def test_an_increase_on_hold_can_be_released_although_an_offset_had_used_it(offset):
+    vendor, program = offset
+    vendor.grant(0, "2025-12")
+    vendor.limits = CreditLimits(Amount(10_00), None, RULES.zone)
+    vendor.grant(80_00, "2025-12")
+    follow_totals(vendor, program)
+    assert (program.deducted(), [(one.credit, one.amount) for one in vendor.held()]) == (
+        200_00,
+        [(OTHER, 80_00)],
+    )
+    vendor.release(OTHER)
+    follow_totals(vendor, program)
+    assert (program.deducted(), set(vendor.open_amounts().values())) == (280_00, {"0.00"})
+
+
 def test_a_reference_from_before_the_switch_to_upserts_is_kept(billing, consumer):
     vendor = Vendor(billing)
     vendor.start()
@@ -230,6 +276,18 @@ def test_a_line_is_removed_although_the_restored_database_has_never_sent_it(vend
     vendor.grant(0, "2025-12")
     vendor.work()
     assert consumer.waiting() == {FIRST: 300_00}
+
+
+@pytest.mark.parametrize("document", ["INV-1", "INV-9"])
+def test_a_decrease_that_no_invoice_has_deducted_cannot_be_taken_back(billing, document):
+    vendor = Vendor(billing)
+    vendor.start()
+    vendor.grant(300_00)
+    vendor.grant(100_00)
+    for key, (amount, number) in enumerate([(100_00, "INV-1"), (-100_00, "INV-1"), (100_00, "INV-2")]):
+        vendor.report(CREDIT, amount, str(key), number)
+    with pytest.raises(InvalidRequest, match=r"has deducted 0\.00"):
+        vendor.report(CREDIT, -100_00, "again", document)
 
 
 def test_a_decrease_can_be_taken_back_in_parts_and_after_a_later_increase(billing):
