@@ -440,3 +440,19 @@ def test_more_credits_than_fit_into_a_batch_or_an_import_are_split(desk):
         assert [len(zip.read(name).splitlines()) for name in zip.namelist()] == [101] * 5
     assert desk.post(batch, "settlement").json()["totals"] == {"CHF": "799.00"}
     assert len(desk.waiting()) == 2
+
+
+def test_whoever_opens_the_list_is_not_the_author_of_its_offsets(desk):
+    desk.post(desk.batch(), "settlement")
+    desk.book(credit("-100.00", total="200.00", revision=2))
+    desk.book(credit("250.00", period="2025-12"))
+    desk.http.get("/credit-batches/next", headers={"Garant-Author": "reader"})
+    assert [one.author for one in desk.read(read_entries, "S-1") if one.is_offset] == [None, None]
+
+
+def test_a_line_that_is_partly_reversed_says_how_to_reverse_the_rest(desk):
+    desk.post(batch := desk.batch(), "settlement")
+    part = {"settlement": "part", "credit": CREDIT, "amount": "-100.00", "document": f"{batch}-001"}
+    assert desk.http.post("/subscriptions/S-1/settlements", json=part).is_success
+    answer = desk.post(batch, "cancellation", reason="deleted")
+    assert (answer.status_code, "settle the rest below zero" in answer.text) == (409, True)

@@ -138,16 +138,12 @@ def reverse_batch(engine: Engine, batch: str, clock: Clock, numbers: Collection[
     has_changed = False
     for line in (one for one in settled if numbers is None or one.number in numbers):
         key, reason = f"{line.number}/void/{line.entries}", f"{line.number} was deleted or voided"
-        has_changed |= settle_credit(
-            engine,
-            line.subscription,
-            line.credit,
-            Amount(-line.amount),
-            key,
-            reason,
-            clock,
-            document=line.number,
-        )
+        of_line = line.subscription, line.credit, Amount(-line.amount)
+        try:
+            has_changed |= settle_credit(engine, *of_line, key, reason, clock, document=line.number)
+        except InvalidRequest as error:
+            advice = "settle the rest below zero with `garant credit settle`, and cancel only the other lines"
+            raise Conflict(f"{error}, because part of it is reversed already; {advice}") from error
     return cancel_batch(engine, batch, clock, numbers) or has_changed
 
 
