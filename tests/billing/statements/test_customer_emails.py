@@ -428,6 +428,10 @@ async def test_a_credit_that_covers_an_earlier_excess_says_so(post, billing, amo
     billing.settle(NOVEMBER, "10.00")
     assert "Status: Already settled" in await post.text()
     billing.book(credit("-4.00", total="6.00", revision=2, period="2026-11"))
-    billing.book(credit(amount, cause="outage", period="2026-11-05T08:00:00.000Z"))
+    outage = {"cause": "outage", "period": "2026-11-05T08:00:00.000Z"}
+    billing.book(credit(amount, **outage))
     post.in_billing(_offset_credits, "S-1", billing.clock())
     assert expected in await post.text()
+    billing.book(credit("-3.00", total=f"{float(amount) - 3:.2f}", revision=2, **outage))
+    text = await post.text()
+    assert (f"Amount: CHF {float(amount) - 3:.2f}" in text, "of this was offset" in text) == (True, False)

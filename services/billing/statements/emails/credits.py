@@ -118,7 +118,8 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
                 own = (entry for entry in entries if entry.credit == one.credit)
-                credit.offset = max(-sum(entry.amount for entry in own if entry.is_offset), 0)
+                offset = -sum(entry.amount for entry in own if entry.is_offset)
+                credit.offset = max(min(offset, one.payable), 0)
                 credits.append(credit)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax)
 
