@@ -317,7 +317,7 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
     elif replacement is None and voided.is_final:
         click.echo(f"Its price rise is open again; see `garant invoice next {voided.subscription}`.")
     elif replacement is None:
-        click.echo("To invoice its billing period again, repeat the command with --replace.", err=True)
+        click.echo("If Garant is still to invoice its billing period, repeat this with --replace.", err=True)
 
 
 @app.command("waive")

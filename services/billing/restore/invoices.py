@@ -135,10 +135,10 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
 def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
     """Stops all documents where Kafka cannot have told of every one: an invoice is due or waits after an
     import, which may have been issued without a credit, or a void may have had its credit note."""
-    if with_chosen_issuer(connection, rules).credits_only:
-        return
-    is_waiting = any(list_waiting_terms(connection))
-    if is_waiting or _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):
+    is_due = not with_chosen_issuer(connection, rules).credits_only and (
+        any(list_waiting_terms(connection)) or list_pending_invoices(connection, rules, now, limit=1)
+    )
+    if is_due or _has_lost_void(connection):  # Garant's old invoices can be voided after a switch too
         insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
 
 
