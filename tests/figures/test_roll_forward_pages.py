@@ -195,3 +195,6 @@ def test_a_restore_is_named_only_for_ranges_that_end_after_the_restored_records(
     with write_transaction(it.billing.engine) as connection:
         note_backdated(connection, instant("2026-10-31 12:00"))
     assert restores("2026-10") == {"2026-12-01": "2026-10-31"}
+    with write_transaction(it.billing.engine) as connection:
+        note_backdated(connection, 0)  # as after a restore into an empty database
+    assert restores("2026-10") == {"2026-12-01": "2026-10-01"}

@@ -66,7 +66,11 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
         # Of several notes on one day, the one that reaches furthest back comes last, and so remains.
         restores.sort(key=lambda restore: -restore[1])
         end = day_start(last + _DAY, zone)
-        intact = {local_date(at, zone): local_date(until, zone) for at, until in restores if until < end}
+        intact = {  # an empty database has left nothing intact
+            local_date(at, zone): local_date(until, zone) if until else first
+            for at, until in restores
+            if until < end
+        }
         unknown = {"expected": None} if problem else {}
         return {
             "first_day": first,

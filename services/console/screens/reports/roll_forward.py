@@ -51,9 +51,11 @@ def show_roll_forward(
         GET_ROLL_FORWARD, **query, offset=offset, limit=_MAX_ROWS, timeout_s=_TIMEOUT_S
     )
     following = urlencode({**query, "offset": offset + _MAX_ROWS}) + "#results"
+    has_unclaimed = any({one["expired"], one["unclaimed"]} != {"0.00"} for one in report.currencies.values())
     return request.render(
         "roll_forward.html",
         report=report,
+        has_claims=has_unclaimed or request.uses("claims"),
         periods=periods,
         scope=scope,
         figure=figure,
