@@ -11,13 +11,13 @@ from garant.client import SUPPORT
 from garant.client.support.backups import RestoreReview
 from garant.time import DAY
 from services.billing.api import build_api
-from services.billing.tables import BRANDS, activity, credit_transfers
+from services.billing.tables import BRANDS, activity
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.database import wall_clock, write_transaction
 from shared.terms.drafts.shapes import shape_terms
 from shared.web.support_client import SupportClient
-from tests.billing.helper import RULES, billing_database
+from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.commands.helper import TOKEN, garant, garant_json, run, serve_api
 from tests.console.console import new_console, sign_in
 from tests.shared.terms.drafts.status_api import serve_terms
@@ -187,10 +187,8 @@ def test_an_import_says_once_that_a_billing_email_gets_no_statement(console, tmp
 
 
 def test_the_credits_to_deduct_go_on_after_the_first_page(console):
-    row = {"account": "A-1", "subscription": "S-1", "credit": "C", "currency": "GBP", "amount": 100}
-    with write_transaction(console.billing) as connection:
-        waiting = credit_transfers.insert().values(**row, changed_at=0, next_attempt_at=0)
-        connection.execute(waiting, [{"reference": str(number)} for number in range(52)])
+    for number in range(52):
+        Billing(console.billing, wall_clock).book(credit("1.00", subscription=f"S-{number}"))
     first = console.get("/invoices").text
     second = console.get(re.search(r'"(/invoices/next\?.+?)"', first)[1]).text
     assert re.findall(r'id="transfer-(\d+)"', first + second) == [str(number) for number in range(1, 53)]
