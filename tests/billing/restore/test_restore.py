@@ -295,7 +295,7 @@ def test_a_line_that_was_written_before_an_offset_is_booked(billing: Billing) ->
     billing.book(credit("-5.00", total="0.00", revision=2, period="2025-10"))
     plan_transfers(billing.engine, billing.clock)
     assert deduct(billing, "20.00", f"{CREDIT}#1")
-    assert billing.open_amounts() == {other: "0.00", CREDIT: "-5.00"}
+    assert billing.open_amounts() == {other: "-5.00", CREDIT: "0.00"}  # the offset is undone
 
 
 LOST = {
