@@ -166,8 +166,8 @@ def _open_change(
         by_rate.subtract(settled.by_rate)
         if waived and min(settled.amount, amount + settled.amount) <= 0:
             # No rise stays charged, so days at a lower price are given back whatever was waived.
-            amount -= min(waived, _rise(subscription, invoiced))
-            waived = 0
+            of_rise = min(waived, _rise(subscription, invoiced))
+            amount, waived = amount - of_rise, waived - of_rise  # the rest may waive a refund's excess
     # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
     if amount > 0:
         amount = max(0, amount - waived)

@@ -342,3 +342,15 @@ TestCustomerPays.settings = settings(
     derandomize=True,
     phases=[Phase.generate],
 )
+
+
+def test_the_waived_excess_of_a_refund_is_not_charged():
+    state = CustomerPays()
+    state.start(months=1, changed=50_00, price=200_00, total=0)
+    state.issue(term=3)
+    state.change_price(day=(0, 20), price=200_00)
+    state.change_price(day=(1, 0), price=50_00)
+    state.leave(day=(3, 9), step="waiver")
+    assert state.waived == 53_22
+    state.teardown()
+    assert not any(one.is_final for one in state.invoices.values())
