@@ -233,7 +233,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
     [
         (edge_history, [*range(tries(16)), 8, 11, 17, 28]),
         (edge_exclusions, [*range(tries(16)), 30, 35, 64]),
-        (exclusion_history, range(tries(16))),
+        (exclusion_history, [*range(tries(16)), 15]),
         (history, range(tries(12))),
         (plan_history, [*range(tries(12)), 13]),
         (plan_support_history, range(tries(12))),

@@ -21,6 +21,7 @@ from services.sla.late_facts.rebuild import rebuild_subscription
 from services.sla.late_facts.rule import Step, find_candidates, group_steps, offsets_of
 from services.sla.late_facts.service_times import (
     Times,
+    counts_requests,
     cut_to_times,
     extend_times,
     hide_other_times,
@@ -123,7 +124,10 @@ class _Finder:
         shared, true, own, times = self._shared, self._subscription, self._own, self._find_times()
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
         cut = {name: [*cut_to_times(shared.candidates_of(name), times[name])] for name in sorted(times)}
-        of_targets = [one for name in cut for one in sift_exclusions(cut[name], times[name], true)]
+        by_requests = counts_requests(true, shared.history.terms)
+        of_targets = [
+            one for name in cut for one in sift_exclusions(cut[name], times[name], true, by_requests)
+        ]
         tickets = {one.opened.ticket: one for one in self._tickets if one.can_change_months()}
         of_tickets = [one for ticket in tickets.values() for one in ticket.candidates]
         of_account = list({one.fact.offset: one for one in (*self._contract, *of_tickets)}.values())

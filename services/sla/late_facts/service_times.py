@@ -85,12 +85,27 @@ def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) 
                 yield one
 
 
+def counts_requests(subscription: SubscriptionHistory, terms: TermsVersions) -> bool:
+    """Whether the subscription is ever measured by requests. Otherwise its file may have no counts."""
+    changes = subscription.plans.days if subscription.plans else []
+    return any(
+        uptime.measure == "requests"
+        for day in (subscription.starts_on, *changes, *(one.effective_on for one in terms.versions))
+        if is_active(subscription, day)
+        if (uptime := terms.on(day).for_plan(subscription.plan_on(day)).terms.uptime)
+    )
+
+
 def sift_exclusions(
-    candidates: list[Candidate], spans: list[tuple[int, int]], subscription: SubscriptionHistory
+    candidates: list[Candidate],
+    spans: list[tuple[int, int]],
+    subscription: SubscriptionHistory,
+    by_requests: bool,
 ) -> Iterator[Candidate]:
     """Yields a target's candidates, with its exclusions as one subscription sees them: without those made for
     others, and as withdrawn where an event replaces its own exclusion by somebody else's."""
     own: dict[str, Candidate] = {}
+    measured = [one for one in candidates if by_requests or one.kind != "requests"]
     for one in candidates:
         if not isinstance(event := one.fact.event, ExclusionEvent):
             yield one
@@ -100,7 +115,7 @@ def sift_exclusions(
             and (inside := clip(spans, event.starts_at, event.ends_at))
         ):
             # Downtime that is entered afterwards is judged first, or neither of the two would show an effect.
-            after = (other.fact.offset + 1 for other in candidates if _adds_downtime(other, inside))
+            after = (other.fact.offset + 1 for other in measured if _adds_downtime(other, inside))
             one = one._replace(stated_at=inside[0][0], detail="exclusion", cause=event.cause)
             own[event.exclusion] = one._replace(
                 not_before=max([own.get(event.exclusion, one).not_before, *after])
