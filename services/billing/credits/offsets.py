@@ -16,21 +16,31 @@ from services.billing.credits.events import record_use
 def book_offsets(
     connection: Connection, parts: Iterable[tuple[CreditBalance, int]], last: LedgerEntry, now: Instant
 ) -> None:
-    """Settles each credit by its amount. The amounts add up to 0. `last` is the subscription's last entry."""
+    """Books an offset for each credit and amount in `parts`. The amounts must add up to 0. `last` is the
+    subscription's last ledger entry, whose number makes the keys unique."""
     for balance, amount in parts:
         key = f"offset/{balance.credit}/{last.sequence}"
         entry = {"settlement_key": key, "note": OFFSET_NOTE, "author": None}  # not whoever has caused it
         record_use(connection, now, key, balance, -amount, kind="settlement", **entry)
 
 
-def list_overruled(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[CreditBalance, int]]:
-    """Returns the offsets that undo earlier ones of `credit`, as far as a document has done their work too.
+def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:
+    """Returns how much of each credit offsets have used. The amount is negative for a credit whose excess
+    they have covered."""
+    used = Counter[str]()
+    for entry in entries:
+        if entry.is_offset:
+            used[entry.credit] -= entry.amount
+    return used
 
-    Left alone, one credit's money would stay open on another, out of reach of its own hold or decline.
+
+def list_overruled(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[CreditBalance, int]]:
+    """Returns the amounts that undo the offsets of `credit`, for `book_offsets`.
+
+    An offset is undone as far as another system's document has deducted or taken back the same money.
+    Otherwise that money would stay open on the wrong credit, where its hold or decline does not apply.
     """
-    balances, offset = {one.credit: one for one in compute_balances(entries)}, Counter[str]()
-    for entry in (one for one in entries if one.is_offset):
-        offset[entry.credit] -= entry.amount
+    balances, offset = {one.credit: one for one in compute_balances(entries)}, sum_offsets(entries)
     own, sign = balances[credit], 1 if offset[credit] > 0 else -1
     left, parts = min(abs(offset[credit]), -sign * own.open), []
     for other in reversed(balances.values()):

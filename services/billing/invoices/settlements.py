@@ -198,18 +198,18 @@ def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: 
 def _follows_approvals(
     connection: Connection, balance: CreditBalance, ledger: list[LedgerEntry], amount: Amount
 ) -> bool:
-    """Whether `amount` takes what the customer has got of a credit from one total on billing.credits to a
-    later one, or takes back no more than those totals have fallen below the most that the customer had.
+    """Whether a settlement of `amount` follows the credit's approved totals on billing.credits.
 
-    A program that follows those totals knows nothing of offsets, and takes a decrease back on its own
-    invoice. Booking that undoes the offset.
+    It does if it moves what the customer has received from one total to a later one. It also does if it takes
+    back a decrease of money that the customer had received. Offsets are left out, because a program that
+    follows the totals knows nothing of them.
     """
     uses = [one for one in ledger if one.credit == balance.credit and one.kind not in ("credit", "write-off")]
-    received = -sum(one.amount for one in uses if one.note != OFFSET_NOTE)
+    paid = [-one.amount for one in uses if not one.is_offset]
+    received, most = sum(paid), max(accumulate(paid, initial=0))
     approved = read_approved(connection, [balance.subscription])[balance.subscription, balance.credit]
-    most = max(accumulate((-one.amount for one in uses if one.note != OFFSET_NOTE), initial=0))
     fallen = sum(max(min(event.total - event.amount, most) - event.total, 0) for event in approved)
-    taken_back = sum(one.amount for one in uses if one.amount > 0 and one.note != OFFSET_NOTE)
+    taken_back = -sum(part for part in paid if part < 0)
     if 0 < -amount <= min(fallen - taken_back, received):
         return True
     totals = [0, *(event.total for event in approved)]

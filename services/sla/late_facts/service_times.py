@@ -86,7 +86,8 @@ def cut_to_times(candidates: Iterable[Candidate], spans: list[tuple[int, int]]) 
 
 
 def counts_requests(subscription: SubscriptionHistory, terms: TermsVersions) -> bool:
-    """Whether the subscription is ever measured by requests. Otherwise its file may have no counts."""
+    """Whether any of the subscription's terms measure uptime by requests. If none do, the customer's evidence
+    file may have no request counts, so those must not decide the order of late facts."""
     changes = subscription.plans.days if subscription.plans else []
     return any(
         uptime.measure == "requests"

@@ -19,6 +19,7 @@ from garant.time import Instant, parse_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.email_queue import GATHER_MS
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.offsets import sum_offsets
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.search import credit_subscription, read_last_revisions
 from services.billing.credits.write_offs.owed import read_owed
@@ -106,6 +107,7 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
         decided = {
             one.credit: one.booked_at for one in entries if one.decline_reason is not None and one.author
         }
+        offsets = sum_offsets(entries)
         queued, credits = {(one.credit, one.due_at - GATHER_MS) for one in rows}, []
         for one in (recent.get(each.credit, each) for each in compute_balances(entries)):
             subscription, decided_at = subscriptions[one.subscription], decided.get(one.credit)
@@ -117,9 +119,7 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
             if (is_news or is_decided) and one.account == subscription.started.account:
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
-                own = (entry for entry in entries if entry.credit == one.credit)
-                offset = -sum(entry.amount for entry in own if entry.is_offset)
-                credit.offset = max(min(offset, one.payable), 0)
+                credit.offset = max(min(offsets[one.credit], one.payable), 0)
                 credits.append(credit)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax)
 
