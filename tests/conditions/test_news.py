@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
@@ -14,19 +15,25 @@ from garant.time import DAY, MINUTE
 from services.status.alerts.alert_store import list_alerts
 from services.status.conditions.finders import find_in_alerts, would_nobody_be_told
 from services.status.conditions.heartbeat import list_obstacles, send_heartbeat
+from services.status.conditions.jobs import ConditionRounds
 from services.status.conditions.store import record_round
+from services.status.locations.location_view import LocationViews
 from services.status.settings import DATABASE, StatusSettings
 from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import add_webhook
 from services.status.tables import alerts, conditions, webhook_calls
+from services.status.targets.latest_results import LatestResults
+from services.status.unconfirmed.watch import MonitorWatch
 from services.support.settings import SupportSettings
 from shared.conditions.declarations import group_findings, read_declarations
 from shared.database import write_transaction
-from shared.settings import SettingsInvalid
+from shared.locations.heard import HeardLocations
+from shared.settings import KafkaSettings, SettingsInvalid
 from shared.web.support_client import SupportClient
 from tests.databases import migrated_database
 from tests.status.helper import clock as new_clock
 from tests.status.helper import rows
+from tests.status.projected_page import ProjectedPage
 from tests.support import helper as desk
 
 KINDS = {**read_declarations(), **read_declarations("services.support")}
@@ -150,6 +157,28 @@ def test_whether_anybody_would_be_told(rounds, tmp_path, settings, hook, is_sile
             would_nobody_be_told(rounds.engine, SupportClient(url, lambda: desk.TOKEN, ""), rounds.clock())
             == is_silent
         )
+
+
+def test_a_support_that_does_not_answer_changes_nothing_about_who_would_be_told(rounds, tmp_path):
+    projection, clock = ProjectedPage({"shop": ["shop"]}).projection, rounds.clock
+    results = LatestResults(KafkaSettings(), clock, lambda _: None)
+    locations = LocationViews(projection, HeardLocations(KafkaSettings(), "test"))
+    monitors = MonitorWatch(rounds.engine, projection, results, clock)
+    token, settings = desk.TOKEN, SupportSettings(smtp_host="relay.example")
+
+    def is_reported(watch):
+        return "nobody_alerted" in {one.name for one in asyncio.run(watch.read())}
+
+    with desk.support_database("sqlite", tmp_path) as engine, desk.serve_api(engine, clock, settings) as url:
+        support = SupportClient(url, lambda: token, "")
+        parts = (rounds.engine, support, projection, results, locations, monitors, list, clock)
+        watch = ConditionRounds(StatusSettings(), *parts).watch
+        assert is_reported(watch)
+        token = token[::-1]  # which support refuses
+        assert is_reported(watch)
+        token = desk.TOKEN
+        add_hook(rounds.engine, "slack", ("target",))
+        assert not is_reported(watch)
 
 
 def find_stuck(rounds):

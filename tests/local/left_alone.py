@@ -137,9 +137,11 @@ class Installation:
     def expect_shown(self, condition: str, words: str, *check_options: str) -> None:
         """The metric has the condition. Today and the check have `words`, and say what to do."""
         eventually(lambda: condition in self.read_metric())
-        for text in (self.read_today(), self.read_warning(condition, *check_options)):
-            assert words in text
-            assert read_advice(condition) in text
+        # On a busy machine, one page may show a service that answers too slowly as unreachable instead.
+        today = eventually(lambda: words in (page := self.read_today()) and page)
+        for text in (today, self.read_warning(condition, *check_options)):
+            assert words in text, text
+            assert read_advice(condition) in text, text
 
     def expect_told(self, to: str, condition: str, words: str, *check_options: str) -> Email:
         """The condition is shown, and an email with `words` in its subject says what to do."""

@@ -78,11 +78,12 @@ def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any]
             yield hook, hook.stopped or connection.scalar(stuck.order_by(c.created_at).limit(1)) or ""
 
 
-def would_nobody_be_told(engine: Engine, support: SupportClient, now: int) -> bool:
-    """Whether neither a chat nor an email would get an alert. Raises DBAPIError."""
+def would_nobody_be_told(engine: Engine, support: SupportClient, now: int, last_known: bool = False) -> bool:
+    """Whether neither a chat nor an email would get an alert. While the support service does not answer, it
+    is `last_known`. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False
     with suppress(SupportAway):  # that is a condition of its own, and alerts wait for it
         return support.get(GET_SETUP, _SUPPORT_TIMEOUT_S).alert_recipients == []
-    return False
+    return last_known

@@ -54,7 +54,7 @@ class ConditionRounds:
         self._settings, self._engine, self._support, self._clock = settings, engine, support, clock
         self._projection, self._results, self._ready = projection, results, ready
         self._locations, self._monitors = locations, monitors
-        self._heartbeat_problem = ""
+        self._heartbeat_problem, self._was_unheard = "", False
         self.watch = ConditionWatch("status", metrics.REGISTRY, ready, self._find, clock)
 
     async def run(self, beat: Callable[[], None]) -> None:
@@ -115,4 +115,7 @@ class ConditionRounds:
         return found
 
     def _is_unheard(self) -> bool:
-        return would_nobody_be_told(self._engine, self._support, self._clock())
+        self._was_unheard = would_nobody_be_told(
+            self._engine, self._support, self._clock(), self._was_unheard
+        )
+        return self._was_unheard
