@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import atexit
+import os
 import re
+import socket
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +20,20 @@ OWN = {"Sec-Fetch-Site": "same-origin", "Accept": "text/html"}
 """What browsers send with the console's own forms."""
 
 
+_NO_BROKER = socket.socket()  # it does not listen, so calls are refused at once
+_NO_BROKER.bind(("127.0.0.1", 0))
+atexit.register(_NO_BROKER.close)
+
+
+def own_kafka() -> KafkaSettings:
+    """The broker that the test has named, or none. The default address may be a running `garant up`'s."""
+    closed = f"127.0.0.1:{_NO_BROKER.getsockname()[1]}"
+    return KafkaSettings(bootstrap=os.environ.get("GARANT_KAFKA_BOOTSTRAP", closed))
+
+
 def new_console(home: Path, clock: SetClock, **settings: Any) -> TestClient:
     """A browser at a new console; its tasks do not run."""
-    app = build_app(ConsoleSettings(**settings), KafkaSettings(), home, clock)
+    app = build_app(ConsoleSettings(**settings), own_kafka(), home, clock)
     return TestClient(app, "http://127.0.0.1", follow_redirects=False, headers=OWN)
 
 

@@ -15,15 +15,14 @@ from services.console.portal.settings import PortalSettings
 from services.support.email.reading.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
-from shared.settings import KafkaSettings
-from tests.console.console import OWN
+from tests.console.console import OWN, own_kafka
 from tests.waiting import eventually
 
 
 def portal_app(account=None, language="en", clock=wall_clock, **settings):
     """A new portal with the token of the environment. With `account`, whoever asks is a contact of that
     account, and support is not asked."""
-    app = build_app(PortalSettings(**settings), KafkaSettings(), home_folder(), clock)
+    app = build_app(PortalSettings(**settings), own_kafka(), home_folder(), clock)
     if account is not None:
         session = Session("s" * 43, Contact("eva", account, "Eva Muster", language))
         app.dependency_overrides[read_session] = lambda: session
