@@ -4,12 +4,16 @@ import re
 
 import pytest
 
+from garant.client.billing.customers import Customer
 from garant.money import Amount
 from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.customers.store import put_customer
+from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.settlements import settle_credit
 from services.billing.transfers.jobs import _offset_credits
 from shared.database import write_transaction
 from tests.billing.helper import RULES, credit
+from tests.billing.seller import rules_with_seller
 from tests.console.console import new_console, sign_in
 from tests.console.portal import new_portal
 from tests.console.portal_services import CLAIMABLE, portal_services
@@ -54,6 +58,19 @@ def test_an_offset_is_nobodys_settlement_and_another_systems_document_need_not_b
         assert "settled manually" not in page
     assert "All or part of it was offset" in read(OFFSET, "basic")[1]
     assert "has been deducted or paid out" in read(LOWERED, "basic")[1]
+
+
+def test_garants_own_credit_note_is_not_shown_as_a_manual_settlement(services, read, tmp_path):
+    billing, rules = services.billing, rules_with_seller(tmp_path)
+    with write_transaction(billing.engine) as connection:
+        details = Customer(name="Ended SA", postal_code="1204", town="Genève", country="CH")
+        put_customer(connection, "ended", details, billing.clock)
+    billing.issue("2026-12-15", rules)
+    billing.book(credit("10.00", period="2026-09", subscription="S-5", account="ended", rule="none"))
+    (number,) = issue_credit_notes(billing.engine, rules, billing.clock)
+    page = read("S-5/uptime/2026-09", "ended")[0]
+    assert f"CHF 10.00 settled by credit note {number}" in page
+    assert "manually" not in page
 
 
 def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):
