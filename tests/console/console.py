@@ -26,7 +26,8 @@ atexit.register(_NO_BROKER.close)
 
 
 def own_kafka() -> KafkaSettings:
-    """The broker that the test has named, or none. The default address may be a running `garant up`'s."""
+    """Kafka settings with the broker in GARANT_KAFKA_BOOTSTRAP, or else with a port that refuses connections.
+    The default address is avoided, because a developer's own installation may be listening there."""
     closed = f"127.0.0.1:{_NO_BROKER.getsockname()[1]}"
     return KafkaSettings(bootstrap=os.environ.get("GARANT_KAFKA_BOOTSTRAP", closed))
 

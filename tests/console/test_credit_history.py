@@ -73,6 +73,13 @@ def test_garants_own_credit_note_is_not_shown_as_a_manual_settlement(services, r
     assert "manually" not in page
 
 
+def test_a_typed_reason_is_not_taken_for_garants_own_credit_note(services, read):
+    billing, name = services.billing, "S-3/uptime/2026-09"
+    billing.book(credit("10.00", period="2026-09", subscription="S-3", rule="none"))
+    settle_credit(billing.engine, "S-3", name, Amount(10_00), "PAY-7", "credit note 7", billing.clock)
+    assert "CHF 10.00 settled manually: credit note 7" in read(name, "A-1")[0]
+
+
 def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):
     record_claim(services.billing.engine, "S-1", Claim(CLAIMABLE, "restore"), "C", RULES.zone, services.clock)
     for page in read(CLAIMABLE, "A-1"):

@@ -104,6 +104,14 @@ class LedgerEntry(Struct, frozen=True):
         return self.note == OFFSET_NOTE
 
     @property
+    def credit_note(self) -> str | None:
+        """The number of Garant's own credit note that settled the amount. Only `note` has that number, and
+        the key distinguishes such a note from a reason that staff have typed."""
+        before, _, number = (self.note or "").partition("credit note ")
+        is_own = not before and (self.settlement_key or "").startswith((f"{number}/", RESTORED))
+        return number if is_own and number else None
+
+    @property
     def undo_reason(self) -> str | None:
         return self.note if self.is_undo else None
 

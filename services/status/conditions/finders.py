@@ -79,8 +79,8 @@ def _check_webhooks(connection: Connection, now: int) -> Iterator[tuple[Row[Any]
 
 
 def would_nobody_be_told(engine: Engine, support: SupportClient, now: int, last_known: bool = False) -> bool:
-    """Whether neither a chat nor an email would get an alert. While the support service does not answer, it
-    is `last_known`. Raises DBAPIError."""
+    """Whether neither a chat nor an email would get an alert. Returns `last_known` if no chat works and the
+    support service does not answer. Raises DBAPIError."""
     with read_transaction(engine) as connection:
         if any(one.format != "json" and not why for one, why in _check_webhooks(connection, now)):
             return False

@@ -17,7 +17,6 @@ from msgspec.structs import replace
 from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure, RollForwardKind
 from garant.events.billing import GOODWILL
 from services.billing.credits.balances import (
-    RESTORED,
     UNDONE,
     CreditBalance,
     LedgerEntry,
@@ -138,11 +137,8 @@ def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
 
 
 def _name_document(entry: LedgerEntry) -> str | None:
-    """Returns the number of the invoice or credit note that an entry is on. Our own credit notes are named
-    only in the note, and the key tells that note from a reason that staff have typed."""
-    before, _, number = (entry.note or "").partition("credit note ")
-    is_credit_note = not before and (entry.settlement_key or "").startswith((f"{number}/", RESTORED))
-    return entry.invoice or entry.document or (number if is_credit_note and number else None)
+    """Returns the number of the invoice or credit note that an entry is on."""
+    return entry.invoice or entry.document or entry.credit_note
 
 
 def _name_kind(entry: LedgerEntry) -> RollForwardKind | None:

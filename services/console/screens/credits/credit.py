@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from functools import partial
 from typing import NamedTuple
 
@@ -142,14 +141,7 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
         note = one.decline_reason if one.kind == "write-off" or one.is_offset else one.note
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
-        kind = name_entry(one)
-        # Garant's own credit note is named only in the note of a settlement that nobody made.
-        if (
-            kind == "settlement"
-            and not one.author
-            and (own := re.fullmatch(r"credit note (\S+)", note or ""))
-        ):
-            kind, note = "credit_note", own[1]
+        kind, note = ("credit_note", one.credit_note) if one.credit_note else (name_entry(one), note)
         lines.append(CreditStep(one.booked_at, kind, one.author, note, one.amount, one.invoice))
     lines += [
         CreditStep(one.released_at, "released", one.author, one.reason, one.amount) for one in record.releases
