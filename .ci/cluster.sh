@@ -30,6 +30,11 @@ test_on_cluster() {
     faults-*) files=tests/cluster/test_faults.py faults=${name#faults-}/$FAULT_TURNS ;;
     *) files=tests/cluster/test_$name.py ;;
   esac
+  # A given cluster that has all its images needs no Docker.
+  if [[ -z ${KUBECONFIG:-} || -z ${CLUSTER_IMAGES:-} || -n ${CLUSTER_LOAD:-} ]]; then
+    start_docker
+    build_on_newest
+  fi
   [ -n "${KUBECONFIG:-}" ] || start_cluster
   CLUSTER_FAULTS=$faults make test-cluster CLUSTER_TESTS="$files"
 }
@@ -113,7 +118,6 @@ END
 # routes, containers) can keep the next from starting, and only `down` after an `up` removes all of it: hence two tries.
 start_cluster() {
   local try
-  start_docker
   # The tests then find the layers in Docker's cache. Here, etcd and CoreDNS get the processor that this leaves idle.
   .venv/bin/python deploy/images/build.py --tag test > "$tools/images.log" 2>&1 ||
     { tail -n 40 "$tools/images.log" >&2 && return 1; }
