@@ -198,7 +198,7 @@ def test_helm_has_nothing_to_complain_of() -> None:
 
 
 def test_the_package_has_the_alerts_and_dashboards_themselves(tmp_path: Path) -> None:
-    """The chart links to deploy/observability; a package has the files."""
+    """deploy/observability, where releases up to 0.4.0 had the files, is a link into the chart."""
     answer = run("package", str(CHART), "--destination", str(tmp_path))
     assert answer.returncode == 0, answer.stderr
     (package,) = tmp_path.glob("garant-*.tgz")
