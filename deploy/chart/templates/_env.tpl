@@ -239,3 +239,44 @@
 - {name: {{ $name }}, value: {{ $value | toString | quote }}}
 {{- end }}
 {{- end -}}
+
+{{/* A container's variables, from the component's context and any number of YAML lists: (list $c FIRST SECOND ...).
+Server-side apply, which Helm 4 uses, refuses a name that occurs twice. So a later variable replaces an earlier one,
+and may still refer to its value as $(NAME). */}}
+{{- define "garant.uniqueEnv" -}}
+{{- $env := list -}}
+{{- $byName := dict -}}
+{{- range $variable := rest . | join "\n" | fromYamlArray -}}
+{{- $earlier := get $byName .name -}}
+{{- if and $earlier (not (include "garant.isInstalledTwice" (list (first $) .name))) -}}
+{{- $env = without $env $earlier -}}
+{{- if and .value (hasKey $earlier "value") -}}
+{{- $_ := set $variable "value" (replace (printf "$(%s)" .name) $earlier.value .value) -}}
+{{- end -}}
+{{- end -}}
+{{- $env = append $env $variable -}}
+{{- $_ := set $byName .name $variable -}}
+{{- end -}}
+{{ toYaml $env }}
+{{- end -}}
+
+{{/* Not empty if the component runs in the cluster with a variable twice, as charts up to 0.4.0 installed it:
+(list $c NAME). Both must stay, because Helm's patch that removes one of them silently removes the other, too.
+$c.workload is the name of the workload, where that is not the component's usual name. */}}
+{{- define "garant.isInstalledTwice" -}}
+{{- $c := first . -}}
+{{- range $kind, $api := dict "Deployment" "apps/v1" "StatefulSet" "apps/v1" "CronJob" "batch/v1" -}}
+{{- with lookup $api $kind $c.root.Release.Namespace ($c.workload | default (include "garant.name" $c)) -}}
+{{- $count := 0 -}}
+{{- range (first ((.spec.jobTemplate).spec | default .spec).template.spec.containers).env -}}
+{{- if eq .name (last $) }}{{ $count = add1 $count }}{{ end -}}
+{{- end -}}
+{{- if gt $count 1 }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The extraEnv of a component's values, as YAML. */}}
+{{- define "garant.extraEnv" -}}
+{{- with .extraEnv }}{{ toYaml . }}{{ end -}}
+{{- end -}}

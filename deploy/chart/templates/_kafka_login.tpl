@@ -52,11 +52,7 @@
 - {name: GARANT_KAFKA_OAUTH_TOKEN_FILE, value: /etc/garant/kafka/kafka-token}
 {{- else }}
 {{- $name := include "garant.kafkaUsername" . }}
-{{- $extra := list }}
-{{- range (ternary .root.Values.billing (.values | default dict) (eq (toString .component) "verify")).extraEnv }}{{ $extra = append $extra .name }}{{ end }}
-{{- if has "GARANT_KAFKA_USERNAME" $extra }}
-{{- /* An upgrade would merge two variables of one name into one with both a value and a source. */}}
-{{- else if $name }}
+{{- if $name }}
 - {name: GARANT_KAFKA_USERNAME, value: {{ $name | quote }}}
 {{- else }}
 - name: GARANT_KAFKA_USERNAME

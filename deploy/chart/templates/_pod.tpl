@@ -147,9 +147,7 @@ annotations:
 - {name: GARANT_DATABASE_WAIT_S, value: {{ .root.Values.database.waitSeconds | quote }}}
 - {name: GARANT_LOG_LEVEL, value: {{ .root.Values.logLevel | quote }}}
 {{- if not (has .component (list "portal" "receiver")) }}{{ include "garant.otlpEnv" . }}{{ end }}
-{{- with .values.extraEnv }}
-{{ toYaml . }}
-{{- end }}
+{{ include "garant.extraEnv" .values }}
 {{- end -}}
 
 {{- define "garant.mounts" -}}

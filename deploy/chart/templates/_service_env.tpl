@@ -1,4 +1,13 @@
 {{/* Each service's environment besides Kafka, its database and its token. */}}
+{{- define "garant.env.sla" -}}
+# The pod's name makes it a static member of the consumer group, so it gets its partitions back after a restart.
+- name: GARANT_SLA_INSTANCE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+- {name: GARANT_SLA_HOST, value: 0.0.0.0}
+{{- end -}}
+
 {{- define "garant.env.billing" -}}
 - {name: GARANT_BILLING_HOST, value: 0.0.0.0}
 - {name: GARANT_BILLING_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
@@ -186,4 +195,16 @@ agents:
 {{ include "garant.secretEnv" (dict "name" "GARANT_BILLING_TOKEN" "secret" (printf "%s-billing" $full) "key" "token") }}
 {{ include "garant.secretEnv" (dict "name" "GARANT_SUPPORT_TOKEN" "secret" (printf "%s-support" $full) "key" "token") }}
 {{ include "garant.kafkaEnv" . }}
+{{- end -}}
+
+{{/* The environment of a trial's Kafka, PostgreSQL or mail server. */}}
+{{- define "garant.env.trialServer" -}}
+{{- $trial := printf "%s-trial" (include "garant.fullname" .root) -}}
+{{- if eq .component "trial-kafka" -}}
+- {name: GARANT_TRIAL_ADVERTISED, value: "{{ $trial }}-kafka:9092"}
+{{- else if eq .component "trial-postgres" -}}
+{{ include "garant.secretEnv" (dict "name" "GARANT_TRIAL_POSTGRES_PASSWORD" "secret" $trial "key" "postgres-password") }}
+{{- else -}}
+{{ include "garant.secretEnv" (dict "name" "GARANT_DEMO_MAIL_PASSWORD" "secret" $trial "key" "mail-password") }}
+{{- end -}}
 {{- end -}}

@@ -29,10 +29,10 @@ spec:
               {{- include "garant.container" $c | nindent 14 }}
               args: [archive, write, {{ .Values.archive.location | quote }}]
               env:
-                {{- include "garant.kafkaEnv" $c | nindent 16 }}
-                {{- with .Values.archive.extraEnv }}
-                {{- toYaml . | nindent 16 }}
-                {{- end }}
+                {{- include "garant.uniqueEnv" (list $c
+                  (include "garant.kafkaEnv" $c)
+                  (include "garant.extraEnv" .Values.archive)
+                ) | nindent 16 }}
               {{- with .Values.archive.secret }}
               envFrom:
                 - secretRef: {name: {{ . }}}

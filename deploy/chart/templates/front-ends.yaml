@@ -35,9 +35,11 @@ spec:
           {{- include "garant.container" $c | nindent 10 }}
           args: {{ toJson $part.args }}
           env:
-            {{- include (printf "garant.env.%s" $component) $c | nindent 12 }}
-            {{- include "garant.settingsEnv" $values.settings | nindent 12 }}
-            {{- include "garant.commonEnv" $c | nindent 12 }}
+            {{- include "garant.uniqueEnv" (list $c
+              (include (printf "garant.env.%s" $component) $c)
+              (include "garant.settingsEnv" $values.settings)
+              (include "garant.commonEnv" $c)
+            ) | nindent 12 }}
           ports:
             - {name: http, containerPort: {{ $part.ports.http }}}
           {{- include "garant.probes" $c | nindent 10 }}

@@ -5,12 +5,13 @@
 {{- $c := dict "root" $root "component" "probe" "user" "probe" "values" (mergeOverwrite (deepCopy $root.Values.probe) (deepCopy $agent)) }}
 {{- with $agent.kafkaSecret }}{{ $c = mergeOverwrite $c (dict "user" "requests" "kafkaSecret" .) }}{{ end }}
 {{- $short := $agent.name | default (lower $agent.location) }}
+{{- $_ := set $c "workload" (printf "%s-%s" (include "garant.name" $c) $short) }}
 {{- $labels := printf "garant.ch/location: %s" $short }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "garant.fullname" $root }}-probe-{{ $short }}
+  name: {{ $c.workload }}
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
     {{ $labels }}
@@ -54,7 +55,7 @@ spec:
           {{- include "garant.container" $c | nindent 10 }}
           args: [run, probe, --config, /etc/garant/probe/agent.yaml, --location, {{ $agent.location | quote }}, --host, 0.0.0.0, --port, "28091"]
           env:
-            {{- include "garant.commonEnv" $c | nindent 12 }}
+            {{- include "garant.uniqueEnv" (list $c (include "garant.commonEnv" $c)) | nindent 12 }}
           ports:
             - {name: http, containerPort: 28091}
           {{- include "garant.probes" $c | nindent 10 }}

@@ -49,12 +49,14 @@ spec:
           {{- include "garant.container" $c | nindent 10 }}
           args: {{ toJson $part.args }}
           env:
-            {{- include "garant.secretEnv" (dict "name" $part.database "secret" (include "garant.secret" $c) "key" "database-url") | nindent 12 }}
-            {{- include "garant.secretEnv" (dict "name" $part.token "secret" (include "garant.secret" $c) "key" "token") | nindent 12 }}
-            {{- include "garant.databaseCaEnv" $c | nindent 12 }}
-            {{- include (printf "garant.env.%s" $component) $c | nindent 12 }}
-            {{- include "garant.settingsEnv" $values.settings | nindent 12 }}
-            {{- include "garant.commonEnv" $c | nindent 12 }}
+            {{- include "garant.uniqueEnv" (list $c
+              (include "garant.secretEnv" (dict "name" $part.database "secret" (include "garant.secret" $c) "key" "database-url"))
+              (include "garant.secretEnv" (dict "name" $part.token "secret" (include "garant.secret" $c) "key" "token"))
+              (include "garant.databaseCaEnv" $c)
+              (include (printf "garant.env.%s" $component) $c)
+              (include "garant.settingsEnv" $values.settings)
+              (include "garant.commonEnv" $c)
+            ) | nindent 12 }}
           ports:
             {{- range $name, $port := $part.ports }}
             - {name: {{ $name }}, containerPort: {{ $port }}}

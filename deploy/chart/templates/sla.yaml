@@ -1,9 +1,9 @@
-{{- $c := dict "root" . "component" "sla" "user" "sla" "values" .Values.sla }}
+{{- $c := dict "root" . "component" "sla" "user" "sla" "values" .Values.sla "workload" (include "garant.slaName" .) }}
 {{- $rules := include "garant.rulesVersion" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "garant.slaName" . }}
+  name: {{ $c.workload }}
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
     garant.ch/rules: {{ $rules | quote }}
@@ -34,14 +34,11 @@ spec:
           {{- include "garant.container" $c | nindent 10 }}
           args: [run, sla]
           env:
-            # The pod's name makes it a static member of the consumer group, so it gets its partitions back after a restart.
-            - name: GARANT_SLA_INSTANCE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - {name: GARANT_SLA_HOST, value: 0.0.0.0}
-            {{- include "garant.settingsEnv" .Values.sla.settings | nindent 12 }}
-            {{- include "garant.commonEnv" $c | nindent 12 }}
+            {{- include "garant.uniqueEnv" (list $c
+              (include "garant.env.sla" $c)
+              (include "garant.settingsEnv" .Values.sla.settings)
+              (include "garant.commonEnv" $c)
+            ) | nindent 12 }}
           ports:
             - {name: http, containerPort: 28082}
           {{- include "garant.probes" $c | nindent 10 }}

@@ -30,13 +30,13 @@ spec:
               {{- include "garant.container" $c | nindent 14 }}
               args: [verify, --processes, "1", --known, /etc/garant/verify/known]
               env:
-                {{- include "garant.secretEnv" (dict "name" "GARANT_BILLING_DATABASE_URL" "secret" $billing "key" "database-url") | nindent 16 }}
-                {{- include "garant.databaseCaEnv" $c | nindent 16 }}
-                {{- include "garant.kafkaEnv" $c | nindent 16 }}
-                {{- include "garant.settingsEnv" .Values.billing.settings | nindent 16 }}
-                {{- with .Values.billing.extraEnv }}
-                {{- toYaml . | nindent 16 }}
-                {{- end }}
+                {{- include "garant.uniqueEnv" (list $c
+                  (include "garant.secretEnv" (dict "name" "GARANT_BILLING_DATABASE_URL" "secret" $billing "key" "database-url"))
+                  (include "garant.databaseCaEnv" $c)
+                  (include "garant.kafkaEnv" $c)
+                  (include "garant.settingsEnv" .Values.billing.settings)
+                  (include "garant.extraEnv" .Values.billing)
+                ) | nindent 16 }}
               volumeMounts:
                 {{- include "garant.mounts" $c | nindent 16 }}
                 {{- include "garant.databaseCaMount" $c | nindent 16 }}

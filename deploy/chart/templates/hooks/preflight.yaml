@@ -31,15 +31,16 @@ containers:
       - --topics-follow
       {{- end }}
     env:
-      {{- include "garant.kafkaPlainEnv" . | nindent 6 }}
-      {{- include "garant.databaseCaEnv" . | nindent 6 }}
-      - {name: GARANT_STATUS_CONFIG, value: /etc/garant/preflight/status.yaml}
-      {{- include "garant.mailEnv" (dict "root" $root "plain" true) | nindent 6 }}
+      {{- $env := list .
+        (include "garant.kafkaPlainEnv" .)
+        (include "garant.databaseCaEnv" .)
+        "- {name: GARANT_STATUS_CONFIG, value: /etc/garant/preflight/status.yaml}"
+        (include "garant.mailEnv" (dict "root" $root "plain" true))
+      }}
       {{- range $service := $services }}
-      {{- with (get $root.Values $service | default dict).settings }}
-      {{- include "garant.settingsEnv" . | nindent 6 }}
+      {{- $env = append $env (include "garant.settingsEnv" (get $root.Values $service | default dict).settings) }}
       {{- end }}
-      {{- end }}
+      {{- include "garant.uniqueEnv" $env | nindent 6 }}
     volumeMounts:
       - {name: home, mountPath: /var/lib/garant}
       - {name: tmp, mountPath: /tmp}

@@ -1,7 +1,6 @@
 {{- /* Kafka, PostgreSQL and mail of a trial: one of each, no replicas, no backups. Not for what must not be lost. */}}
 {{- if include "garant.trial" . }}
 {{- $root := . }}
-{{- $full := include "garant.fullname" . }}
 {{- $parts := include "garant.components" . | fromYaml }}
 {{- range $name := list "kafka" "postgres" "mail" }}
 {{- $component := printf "trial-%s" $name }}
@@ -35,16 +34,10 @@ spec:
           {{- include "garant.container" $c | nindent 10 }}
           args: [trial, {{ $name }}]
           env:
-            {{- if eq $name "kafka" }}
-            - {name: GARANT_TRIAL_ADVERTISED, value: "{{ $full }}-trial-kafka:9092"}
-            {{- else if eq $name "postgres" }}
-            {{- include "garant.secretEnv" (dict "name" "GARANT_TRIAL_POSTGRES_PASSWORD" "secret" (printf "%s-trial" $full) "key" "postgres-password") | nindent 12 }}
-            {{- else }}
-            {{- include "garant.secretEnv" (dict "name" "GARANT_DEMO_MAIL_PASSWORD" "secret" (printf "%s-trial" $full) "key" "mail-password") | nindent 12 }}
-            {{- end }}
-            {{- with $values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "garant.uniqueEnv" (list $c
+              (include "garant.env.trialServer" $c)
+              (include "garant.extraEnv" $values)
+            ) | nindent 12 }}
           ports:
             {{- range $port, $number := (get $parts $component).ports }}
             - {name: {{ $port }}, containerPort: {{ $number }}}
