@@ -145,7 +145,7 @@ sla:
   replicas: 1
   # -- Settings of the service by their names: `GARANT_SLA_SNAPSHOT_EVERY_S: 10` (docs/reference/settings.md).
   settings: {}
-  # -- More variables, as in a pod.
+  # -- More variables, as in a pod. One with the name of a variable of the chart replaces it.
   extraEnv: []
   # -- More rules of its network policy, for what connections.yaml does not name: `[{from: [...], ports: [...]}]`.
   extraIngress: []
@@ -439,7 +439,7 @@ networkPolicy:
     # -- Empty takes that of console.oidc.issuer.
     ports: []
   gateway:
-    # -- Who may reach what httpRoute publishes: the gateway's pods or namespace.
+    # -- Who may reach what httpRoute publishes: the pods or namespace of each Gateway.
     peers: []
   monitoring:
     # -- Who may read metrics: Prometheus' pods or namespace. Empty is nobody.
@@ -448,25 +448,37 @@ networkPolicy:
 httpRoute:
   # -- Whether the status page is published through a Gateway (gateway.networking.k8s.io/v1).
   enabled: false
-  # -- The Gateway: `[{name: public, namespace: gateways}]`.
+  # -- The Gateway of each route below that names none itself. The chart warns if a staff route shares a public route's Gateway.
   parentRefs: []
   status:
     # -- Host names of the status page.
     hostnames: []
+    # -- The Gateway of this route: `[{name: public, namespace: gateways}]`.
+    parentRefs: []
   # -- Billing's API, only where it has host names: whoever reaches it needs its token all the same.
   billing:
     hostnames: []
+    parentRefs: []
   support:
     hostnames: []
+    parentRefs: []
   # -- The staff API of the status service. Like those of billing and support, it is for a Gateway that only staff can reach.
   statusApi:
     hostnames: []
+    parentRefs: []
   # -- The console, for a Gateway that only staff can reach.
   console:
     hostnames: []
+    parentRefs: []
+    # -- How long a request may take; `0s` is no limit. `""` leaves the field out, for a Gateway that refuses it, such as GKE's.
+    timeout: 0s
   portal:
     # -- Host names of the customers' portal, with that of portal.publicUrl.
     hostnames: []
+    parentRefs: []
+  receiver:
+    # -- Empty is the Gateway of the status page. The host name follows from receiver.publicUrl.
+    parentRefs: []
 
 preflight:
   # -- Whether `garant platform check` looks at settings, secrets, Kafka and databases before each install and upgrade.

@@ -1,4 +1,4 @@
-"""The chart's tests need Helm 3.19."""
+"""The chart's tests need Helm 3.19 or 4."""
 
 import pytest
 

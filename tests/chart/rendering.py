@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from functools import cache
@@ -33,7 +34,11 @@ def run(*argv: str) -> subprocess.CompletedProcess[str]:
 def render(values: str = "trial", *options: str, release: str = RELEASE) -> tuple[Object, ...]:
     """Every object of the chart with tests/chart/values/VALUES.yaml and more `options` of `helm template`.
     Do not change what is returned: it is shared."""
-    answer = _template(values, options, release)
+    return objects_of(_template(values, options, release))
+
+
+def objects_of(answer: subprocess.CompletedProcess[str]) -> tuple[Object, ...]:
+    """The objects that `helm template` has printed."""
     assert answer.returncode == 0, answer.stderr
     return tuple(one for one in yaml.load_all(answer.stdout, _LOADER) if one)
 
@@ -48,6 +53,18 @@ def refusal(values: str, *options: str) -> str:
 def _template(values: str, options: tuple[str, ...], release: str) -> subprocess.CompletedProcess[str]:
     file = str(VALUES / f"{values}.yaml")
     return run("template", release, str(CHART), "--namespace", "garant", "--values", file, *options)
+
+
+def examples(page: str) -> list[str]:
+    """The YAML blocks of a page of the manual, with its placeholders filled in."""
+    text = (ROOT / "docs" / page).read_text().replace("sha256:...", "sha256:" + "0" * 64)
+    return re.findall(r"```yaml\n(.*?)```", text.replace('"..."', "x" * 32), re.DOTALL)
+
+
+def write_example(page: str, file: Path, index: int = 0) -> str:
+    """Writes one of the page's `examples` to a file, and returns the file's path."""
+    file.write_text(examples(page)[index])
+    return str(file)
 
 
 def of_kind(objects: tuple[Object, ...], *kinds: str) -> list[Object]:

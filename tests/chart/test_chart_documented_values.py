@@ -2,19 +2,11 @@
 
 from __future__ import annotations
 
-import re
-
 import yaml
 
 from services.probe.configuration.agents_file import load as load_agents
 from services.status.site.config import load as load_page
-from tests.chart.rendering import CHART, ROOT, named, refusal, run
-
-
-def write_example(page, file, index=0):
-    block = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)[index]
-    file.write_text(block.replace("sha256:...", "sha256:" + "0" * 64))
-    return str(file)
+from tests.chart.rendering import CHART, named, refusal, run, write_example
 
 
 def test_the_values_of_the_installation_guide_are_complete(tmp_path):

@@ -24,6 +24,9 @@ NEWER = (
     "status.public",
     "status.conditionAlerts",
     "httpRoute.portal",
+    "httpRoute.receiver",
+    "httpRoute.console.timeout",
+    *(f"httpRoute.{route}.parentRefs" for route in ("status", "billing", "support", "statusApi", "console")),
     "secrets.portal",
     "externalSecrets.keys.portal",
     "kafka.security.certSecrets.portal",
@@ -69,6 +72,12 @@ def test_a_key_that_is_missing_means_its_default(reused, more):
     answer = template(reused, "production", more)
     assert answer.returncode == 0, answer.stderr
     assert answer.stdout == template(CHART, "production", more).stdout
+
+
+def test_routes_keep_their_shared_gateway_and_their_timeout(reused):
+    answer = template(reused, "everything", "kafka.prefix=a-")
+    assert "timeouts: {request: 0s}" in answer.stdout
+    assert answer.stdout == template(CHART, "everything", "kafka.prefix=a-").stdout
 
 
 def test_a_trial_gets_its_portal(reused):

@@ -185,9 +185,9 @@ httpRoute.portal.hostnames has {{ . }}, and so has httpRoute.{{ $route }}.hostna
 {{- end }}
 {{- end }}
 {{- end }}
-{{- if and $v.httpRoute.enabled (not $v.httpRoute.parentRefs) }}
-httpRoute.parentRefs is empty: name the Gateway, for example [{name: public, namespace: gateways}]
-{{- end }}
+{{- range include "garant.routes" . | fromJsonArray }}{{ if not .parentRefs }}
+httpRoute.{{ .name }}.parentRefs is empty: name the Gateway, for example [{name: {{ if .isPublic }}public{{ else }}private{{ end }}, namespace: gateways}]
+{{- end }}{{ end }}
 {{- if and $v.httpRoute.enabled (not $v.httpRoute.status.hostnames) }}
 httpRoute.status.hostnames is empty: name the host of the status page, for example [status.example.ch]
 {{- end }}

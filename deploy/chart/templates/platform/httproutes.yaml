@@ -1,32 +1,33 @@
-{{- if .Values.httpRoute.enabled }}
-{{- $root := . }}
 {{- $full := include "garant.fullname" . }}
-{{- range $route := list (list "status" "status-public" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) (list "receiver" "receiver" 28079) }}
-{{- $hostnames := (get $root.Values.httpRoute (index $route 0) | default dict).hostnames }}
-{{- $component := index $route 1 }}
-{{- if and (eq $component "receiver") ($root.Values.receiver).enabled }}
-{{- $hostnames = list (include "garant.receiverHost" $root) | compact | default $root.Values.httpRoute.status.hostnames }}
-{{- end }}
-{{- if $hostnames }}
+{{- $warnings := include "garant.routeWarnings" . | fromJson }}
+{{- range include "garant.routes" . | fromJsonArray }}
+{{- $component := .component }}
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
-  name: {{ $full }}-{{ index $route 0 | kebabcase }}
+  name: {{ $full }}-{{ .name | kebabcase }}
   labels:
-    {{- include "garant.labels" (dict "root" $root "component" $component) | nindent 4 }}
+    {{- include "garant.labels" (dict "root" $ "component" $component) | nindent 4 }}
+  {{- /* Argo CD and Flux do not show the chart's notes, which have the same warning. */}}
+  {{- with get $warnings .name }}
+  annotations:
+    garant.ch/warning: {{ . | quote }}
+  {{- end }}
 spec:
   parentRefs:
-    {{- toYaml $root.Values.httpRoute.parentRefs | nindent 4 }}
+    {{- toYaml .parentRefs | nindent 4 }}
   hostnames:
-    {{- toYaml $hostnames | nindent 4 }}
+    {{- toYaml .hostnames | nindent 4 }}
   rules:
     - backendRefs:
         - name: {{ $full }}-{{ $component }}
-          port: {{ index $route 2 }}
+          port: {{ .port }}
       {{- if eq $component "console" }}
+      {{- with dig "timeout" "0s" $.Values.httpRoute.console }}
       # An import answers for minutes, and live updates for ever; some gateways end a response after 15 s.
-      timeouts: {request: 0s}
+      timeouts: {request: {{ . }}}
+      {{- end }}
       {{- else if eq $component "receiver" }}
       # Its other paths are for the cluster. On a shared host name, the longer prefix wins over the status page.
       matches:
@@ -39,6 +40,4 @@ spec:
         - path: {type: PathPrefix, value: {{ . }}}
         {{- end }}
     {{- end }}
-{{- end }}
-{{- end }}
 {{- end }}
