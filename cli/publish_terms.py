@@ -40,7 +40,7 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
     if _TYPES.index(needed := type(draft).__name__) > _TYPES.index(fields["type"]):
         click.echo(f"line {number}: these terms need the type {needed}, and are given it.", err=True)
     for one, others in merge_warnings(find_traps(draft.terms, [old.terms for old in earlier])):
-        click.echo(format_warning(one, f"line {number}: ") + others, err=True)
+        click.echo(format_warning(one, f"line {number}: ", others), err=True)
     return draft
 
 

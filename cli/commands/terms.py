@@ -186,18 +186,22 @@ def _today(zone_name: str) -> date:
 @app.command("check")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(path_type=Path))
 @click.option("--strict", is_flag=True, help="Exit with 1 on warnings, too.")
-def check_files(files: tuple[Path, ...], strict: bool) -> None:
+@click.option(
+    "--accept", multiple=True, metavar="NAME", help="Let the warning [NAME] pass --strict; may be repeated."
+)
+def check_files(files: tuple[Path, ...], strict: bool, accept: tuple[str, ...] = ()) -> None:
     """Check files of terms, without any running service.
 
     It names the line of each mistake and warning, lists the sentences that Garant adds to your SLA page, and
     exits with 1 if there is a mistake. Only `garant terms publish --dry-run` can compare the terms with those
     that are published, and with your subscriptions.
     """
-    from cli.commands.terms_preview import format_added_sentences, format_warnings
+    from cli.commands.terms_preview import format_added_sentences, format_warnings, name_warning
     from shared.terms.drafts.terms_file import read_terms_document
     from shared.terms.drafts.traps import find_date_traps, find_traps
 
-    failed = 0
+    _check_warning_names(accept)
+    failed, to_accept = 0, set[str]()
     for file in files:
         try:
             draft, document = read_terms_document(file)
@@ -208,10 +212,29 @@ def check_files(files: tuple[Path, ...], strict: bool) -> None:
         traps = find_traps(draft.terms) + find_date_traps(draft.terms, draft.effective_on, None)
         warnings = [*format_warnings(traps, document)]
         click.echo(f"{format_added_sentences(draft)}\n")
-        click.echo("\n".join([*warnings, f"{file}: valid. Warnings: {len(warnings) or 'none'}."]))
-        failed += strict and bool(warnings)
+        for line in warnings:
+            click.echo(f"accepted {line}" if name_warning(line) in accept else line)
+        unaccepted = [name for name in map(name_warning, warnings) if name not in accept]
+        accepted = f" Accepted: {count}." if (count := len(warnings) - len(unaccepted)) else ""
+        click.echo(f"{file}: valid. Warnings: {len(unaccepted) or 'none'}.{accepted}")
+        if strict and unaccepted:
+            failed += 1
+            to_accept.update(unaccepted)
     if failed:
-        raise OperatorError(f"{failed} of {len(files)} files did not pass the check.")
+        options = " ".join(f"--accept {name}" for name in sorted(to_accept))
+        advice = f"\nIf you intend what the warnings describe, add: {options}" if options else ""
+        raise OperatorError(f"{failed} of {len(files)} files did not pass the check.{advice}")
+
+
+def _check_warning_names(names: tuple[str, ...]) -> None:
+    from shared.terms.drafts.findings import WARNING_NAMES
+    from shared.user_input.words import nearest
+
+    for name in names:
+        if name not in WARNING_NAMES:
+            close = nearest(name, WARNING_NAMES)
+            advice = f"did you mean {close}?" if close else "each warning ends with its name in brackets"
+            raise click.BadParameter(f"no warning is named {name!r}; {advice}", param_hint="--accept")
 
 
 @app.command("publish")

@@ -46,7 +46,7 @@ def format_warnings(warnings: Iterable[Finding], document: Document | None) -> I
     yield from map(one_line, document.warnings if document else ())
     for one, others in merge_warnings(warnings):
         place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
-        yield format_warning(one, place) + others
+        yield format_warning(one, place, others)
 
 
 def format_added_sentences(draft: TermsPublished) -> str:
@@ -78,9 +78,16 @@ def _name_plans(names: list[str]) -> str:
     return f"{'plans' if names[1:] else 'plan'} {', '.join(map(repr, names[:_PLANS_MOST]))}{rest}"
 
 
-def format_warning(warning: Finding, place: str) -> str:
-    """A line about a trap; `place` is like "terms.yaml:12: "."""
-    return one_line(f"warning: {place}{format_path(warning.draft_path)}: {warning.message}")
+def format_warning(warning: Finding, place: str, remark: str = "") -> str:
+    """A line about a trap that ends with the warning's name in brackets. `place` is like "terms.yaml:12: ",
+    and `remark` follows the message."""
+    path = format_path(warning.draft_path)
+    return one_line(f"warning: {place}{path}: {warning.message}{remark} [{warning.code}]")
+
+
+def name_warning(line: str) -> str:
+    """Returns the name at the end of a line from `format_warnings`."""
+    return line.rpartition("[")[2].removesuffix("]")
 
 
 def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:

@@ -153,6 +153,10 @@ TRAPS = {
     "Kafka have to know the event DeadlineLifted first",
 }
 """What publishing warns of. It also warns of `tiers_with_same_threshold` where that is not refused."""
+CLAIM_IN_HOURS = "claim_in_hours"
+"""The name of a warning that is about how a file spells a value, and so has no `Finding`."""
+WARNING_NAMES = frozenset((*TRAPS, "tiers_with_same_threshold", CLAIM_IN_HOURS))
+"""Pipelines pass these names to `garant terms check --accept`, so never rename or remove one."""
 
 
 class Finding(Struct, frozen=True):

@@ -16,7 +16,7 @@ from garant.events import TermsPublished, TermsPublishedV3
 from garant.terms import CreditTerms, HolidayHours, Interval, Plan, PlanName, SupportTerms, Texts, Tiers
 from shared.terms.drafts.contradictions import allowance_rows, find_contradictions, find_field_contradictions
 from shared.terms.drafts.draft_json import Draft, without_form
-from shared.terms.drafts.findings import find_model_check
+from shared.terms.drafts.findings import CLAIM_IN_HOURS, find_model_check
 from shared.terms.drafts.not_covered import explain_key, explain_value
 from shared.terms.drafts.shorthand import expand_shorthand
 from shared.terms.fields import kinds
@@ -35,7 +35,7 @@ from shared.user_input.yaml_text import normalize_text, read_file
 _VALUES_MOST = 150_000
 """More than 100 plans with 1,000 holidays each have."""
 _LONGEST = 1_000
-_CLAIM_IN_HOURS = (
+_CLAIM_WARNING = (
     "{!r} is read as whole days, which run from the last day of the month (or quarter, or year) and not from "
     "the outage. Garant does not cover claims that run from the outage. If you mean days, write days"
 )
@@ -192,7 +192,7 @@ class _Reader:
             inherits = ", or leave it out for that of the base" if field.default is UNSET else ""
             return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
         if field.kind is kinds.CLAIM_DAYS and values.is_in_hours(str(written)[:_LONGEST]):
-            self._document.warn(at, _CLAIM_IN_HOURS.format(written))
+            self._document.warn(at, f"{_CLAIM_WARNING.format(written)} [{CLAIM_IN_HOURS}]")
         if read := field.read:
             return self._read_text(written, read, at)
         match field.kind:

@@ -8,6 +8,7 @@ import socket
 import pytest
 
 from shared.terms.drafts.draft_json import read_draft
+from shared.terms.drafts.findings import WARNING_NAMES
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.template import file_fields, format_yaml
 from shared.terms.drafts.terms_file import read_terms_file
@@ -43,6 +44,18 @@ terms:
   credits:
     claim: 30 days
     caps: [{per: period, percent_of_fee: 50}]
+"""
+PUBLIC_NAMES = """
+allowance_of_nothing begins_inside_quarter begins_inside_year blocks_without_cap built_in_terms_apply_before
+business_day_differs cap_below_tier cap_of_nothing cap_of_whole_period claim_ends_before_close
+claim_in_hours credit_of_nothing credits_unused currency_without_quota forfeited_with_yearly_terms
+gap_below_target language_missing late_credit_without_cap limit_never_reached limit_of_nothing
+longer_outage_pays_less lower_tier_pays_less needs_request_counts needs_upgrade new_credit_cause
+new_deadline_event new_resolution_events new_yearly_period nothing_promised_before per_day_never_pays
+plan_bridge_ignored plan_keeps_old_hours plan_lacks_holidays plan_lacks_promise plan_lacks_windows
+plan_lacks_zone plan_same_as_base quota_in_other_currency share_of_unused short_outages_hide_target
+small_credits_lost target_never_missed tier_above_target tier_never_pays tiers_with_same_threshold
+twelfth_unused worse_ticket_waits_longer worse_ticket_without_deadline zone_without_summer_time
 """
 
 
@@ -105,3 +118,40 @@ def test_every_file_is_checked_although_one_is_missing(check):
     result = check("", "", "missing.yaml", "terms.yaml")
     assert (result.exit_code, result.output.count("terms.yaml: valid")) == (1, 2)
     assert "missing.yaml" in result.output
+
+
+def test_no_warning_changes_its_name():
+    """Pipelines depend on these names. Add the name of a new warning, and never remove one."""
+    assert set(PUBLIC_NAMES.split()) == WARNING_NAMES
+
+
+def test_a_strict_check_passes_once_every_warning_is_accepted(check):
+    strict = ("30 days", "72 hours\n    minimum: 1", "--strict")
+    assert str(check(*strict).exception).endswith("add: --accept claim_in_hours --accept small_credits_lost")
+    partly = check(*strict, "--accept=claim_in_hours")
+    assert str(partly.exception).endswith("add: --accept small_credits_lost")
+    assert partly.output.endswith("[small_credits_lost]\nterms.yaml: valid. Warnings: 1. Accepted: 1.\n")
+    passed = check(
+        *strict, "--accept=claim_in_hours", "--accept=small_credits_lost", "--accept=cap_of_nothing"
+    )
+    assert (passed.exit_code, passed.output.count("\naccepted warning: terms.yaml:")) == (0, 2)
+
+
+def test_a_warning_that_several_plans_share_is_accepted_by_its_name(check):
+    plans = "quota: null\n  plans: {a: {credits: &own {minimum: 1}}, 'b [x]': {credits: *own}}"
+    result = check(
+        "quota: null", plans, "--strict", "--accept=small_credits_lost", "--accept=blocks_without_cap"
+    )
+    assert result.exit_code == 0
+    assert "(also in plan 'b [x]') [small_credits_lost]" in result.output
+
+
+@pytest.mark.parametrize(
+    ("name", "advice"),
+    [("small-credit-lost", "did you mean small_credits_lost?"), ("all", "in brackets"), ("unknown_zone", "")],
+)
+def test_only_the_name_of_a_warning_can_be_accepted(check, name, advice):
+    result = check("", "", "--accept", name)
+    assert result.exit_code == 2
+    assert f"no warning is named {name!r}" in result.output
+    assert advice in result.output
