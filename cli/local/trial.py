@@ -4,10 +4,12 @@ garant-trial. They replace this process, and are not meant for production."""
 from __future__ import annotations
 
 import os
+import pwd
 import shutil
 import subprocess
 import tempfile
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 import click
@@ -130,10 +132,11 @@ def _create_databases(programs: Path, data: Path, password: str) -> None:
     data.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=data.parent, prefix="postgres-new-") as folder:
         new, secret = Path(folder) / "data", Path(folder) / "password"
+        run = partial(_run, env={**os.environ, **_name_the_user(Path(folder))})
         secret.touch(mode=0o600)
         secret.write_text(password + "\n")
         options = ("-U", _SUPERUSER, "--pwfile", secret, "-A", "scram-sha-256", "--no-instructions")
-        _run(programs / "initdb", "-D", new, *options, "--encoding", "UTF8", "--locale", "C.UTF-8")
+        run(programs / "initdb", "-D", new, *options, "--encoding", "UTF8", "--locale", "C.UTF-8")
         with (new / "postgresql.conf").open("a") as file:
             file.write("shared_buffers = 32MB\nmax_connections = 100\nunix_socket_directories = ''\n")
         with (new / "pg_hba.conf").open("a") as file:
@@ -144,13 +147,30 @@ def _create_databases(programs: Path, data: Path, password: str) -> None:
             for name in DATABASES
         )
         # Without a network the server reads its statements from standard input, and ends.
-        _run(programs / "postgres", "--single", "-D", new, "postgres", statements=statements)
-        _run(programs / "initdb", "--sync-only", "-D", new)  # so that a power cut keeps the lines added above
+        run(programs / "postgres", "--single", "-D", new, "postgres", statements=statements)
+        run(programs / "initdb", "--sync-only", "-D", new)  # so that a power cut keeps the lines added above
         new.rename(data)
 
 
-def _run(*command: object, statements: str = "") -> None:
-    done = subprocess.run([str(word) for word in command], input=statements, capture_output=True, text=True)
+def _name_the_user(folder: Path) -> dict[str, str]:
+    """Returns variables that give this process's user a name, or none if /etc/passwd has one. A cluster may
+    choose any user id, and initdb refuses a user without a name. Writes nss_wrapper's list into `folder`."""
+    try:
+        pwd.getpwuid(os.getuid())
+    except KeyError:
+        users = folder / "passwd"
+        users.write_text(f"garant:x:{os.getuid()}:{os.getgid()}:Garant:/tmp:/usr/sbin/nologin\n")
+        return {
+            "LD_PRELOAD": "libnss_wrapper.so",
+            "NSS_WRAPPER_PASSWD": str(users),
+            "NSS_WRAPPER_GROUP": "/etc/group",
+        }
+    return {}
+
+
+def _run(*command: object, env: Mapping[str, str], statements: str = "") -> None:
+    words = [str(word) for word in command]
+    done = subprocess.run(words, input=statements, env=env, capture_output=True, text=True)
     if done.returncode != 0 or "ERROR:" in done.stderr:
         message = " ".join(done.stderr.split())[-500:]
         raise TrialFailed(f"The trial's database could not be created ({command[0]}): {message}")

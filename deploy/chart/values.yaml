@@ -27,6 +27,9 @@ serviceAccount:
   # -- An existing account; if empty, one is created. No pod gets its token.
   name: ""
 
+# -- The user, group and fsGroup of every pod. `assigned` leaves all three to a cluster that assigns them, as OpenShift does.
+# A trial cannot change it later, because its PostgreSQL refuses another user's files.
+userId: 10001
 # -- Log level of every service: `debug`, `info`, `warning` or `error`.
 logLevel: info
 # -- Priority class of every pod; each component has one of its own too.

@@ -79,6 +79,7 @@ USER root
 RUN mkdir -p /usr/share/man/man1 /usr/share/man/man7 \
  && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends default-jre-headless postgresql \
+    libnss-wrapper \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/*
 USER 10001:10001
 

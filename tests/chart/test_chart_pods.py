@@ -144,3 +144,14 @@ def test_an_agent_may_ping_without_a_capability_and_runs_in_its_zone() -> None:
         ]
     assert "Geneve.Cointrin.2" in agents["geneva"]["containers"][0]["args"]
     assert agents["lugano"]["tolerations"] == [{"key": "edge", "operator": "Exists"}]
+
+
+@pytest.mark.parametrize("values", ["trial", "everything"])
+@pytest.mark.parametrize(("chosen", "expected"), [("1000680000", 1_000_680_000), ('"assigned"', None)])
+def test_pods_run_as_any_user_or_as_the_one_that_the_cluster_assigns(values, chosen, expected):
+    for name, pod in pods(render(values, f"--set-json=userId={chosen}")):
+        security = pod["spec"]["securityContext"]
+        assert [repr(security.get(key)) for key in ("runAsUser", "runAsGroup", "fsGroup")] == [
+            repr(expected)
+        ] * 3
+        assert security["runAsNonRoot"], name

@@ -10,6 +10,7 @@ import yaml
 from tests.chart.rendering import CHART, VALUES, run
 
 NEWER = (
+    "userId",
     "kafka.security.usernames",
     "kafka.security.oauth",
     "networkPolicy.kafkaTokens",

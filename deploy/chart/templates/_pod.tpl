@@ -1,9 +1,12 @@
 {{/* Parts of every pod. All of it passes the Pod Security standard "restricted". */}}
 {{- define "garant.podSecurity" -}}
 runAsNonRoot: true
-runAsUser: 10001
-runAsGroup: 10001
-fsGroup: 10001
+{{- $id := .Values.userId | default 10001 }}
+{{- if ne (toString $id) "assigned" }}
+runAsUser: {{ int64 $id }}
+runAsGroup: {{ int64 $id }}
+fsGroup: {{ int64 $id }}
+{{- end }}
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile:
   type: RuntimeDefault

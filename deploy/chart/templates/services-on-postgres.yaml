@@ -43,7 +43,7 @@ spec:
       {{- include "garant.scheduling" $c | nindent 6 }}
       {{- include "garant.spread" $c | nindent 6 }}
       securityContext:
-        {{- include "garant.podSecurity" . | nindent 8 }}
+        {{- include "garant.podSecurity" $root | nindent 8 }}
       containers:
         - name: {{ $component }}
           {{- include "garant.container" $c | nindent 10 }}
