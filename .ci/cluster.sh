@@ -1,11 +1,25 @@
 # shellcheck shell=bash
-# The Docker and the cluster that .ci/run tests on: KUBECONFIG's, or one made by ../shared/cluster. Sourced; the working
-# folder is the repository.
+# The Docker and the cluster that .ci/run tests on: KUBECONFIG's, or else one made by ../shared/cluster (optional scripts
+# for machines that reach no image registry), or else one made by kind. Sourced; the working folder is the repository.
 
 cluster=$PWD/../shared/cluster
 WITH_INSTALL="stories policies" # short, and content with the trial of test_install.py
 FAULT_TURNS=4
-building='' dockerd='' is_ours=''
+NO_CLUSTER="there is no cluster. Install kind, or set KUBECONFIG (docs/operations/prove-it.md)."
+building='' dockerd='' is_ours='' kind_name=''
+
+# Prints where the cluster comes from.
+cluster_source() {
+  if [ -n "${KUBECONFIG:-}" ]; then
+    echo given
+  elif [ -x "$cluster/build" ]; then
+    echo scripts
+  elif command -v kind > /dev/null; then
+    echo kind
+  else
+    echo none
+  fi
+}
 
 # Every other file of tests/cluster has a turn of its own.
 cluster_turns() {
@@ -35,17 +49,16 @@ test_on_cluster() {
     start_docker
     build_on_newest
   fi
-  [ -n "${KUBECONFIG:-}" ] || start_cluster
+  case $(cluster_source) in
+    scripts) start_cluster ;;
+    kind) start_kind ;;
+  esac
   CLUSTER_FAULTS=$faults make test-cluster CLUSTER_TESTS="$files"
 }
 
 # etcd and CoreDNS are built from source the first time: beside the tests, on what these leave of the processors.
 begin_cluster_programs() {
-  [ -z "${KUBECONFIG:-}" ] || return 0
-  if [ ! -x "$cluster/build" ]; then
-    echo "error: the tests on a cluster need KUBECONFIG (docs/operations/prove-it.md), or $cluster" >&2
-    return 1
-  fi
+  [ "$(cluster_source)" = scripts ] || return 0
   mkdir -p "$tools"
   set -m # a process group, so that its compilers can be ended with it
   nice -n 19 "$cluster/build" > "$tools/cluster-build.log" 2>&1 < /dev/null &
@@ -144,7 +157,21 @@ explain_cluster() {
   df -h /
 }
 
+# The name and the kubeconfig belong to this run, so the user's other clusters and current context stay as they are.
+start_kind() {
+  command -v helm > /dev/null || conda_package helm kubernetes-helm=3.19
+  command -v kubectl > /dev/null || conda_package kubectl kubernetes-client
+  mkdir -p "$tools"
+  kind_name=garant-ci-$$
+  export KUBECONFIG=$tools/$kind_name.kubeconfig CLUSTER_LOAD="kind load docker-image --name $kind_name"
+  kind create cluster --name "$kind_name" --kubeconfig "$KUBECONFIG" --wait 5m
+}
+
 stop_cluster_and_docker() {
+  if [ -n "$kind_name" ]; then
+    kind delete cluster --name "$kind_name" --kubeconfig "$KUBECONFIG" || true
+    rm -f "$KUBECONFIG"
+  fi
   [ -z "$building" ] || kill -- "-$building" 2> /dev/null || true
   [ -z "$is_ours" ] || "$cluster/down" > /dev/null 2>&1 || true
   [ -z "$dockerd" ] || { kill "$dockerd" && wait "$dockerd"; } 2> /dev/null || true
