@@ -45,13 +45,20 @@ $(STAMP): $(RUNNABLE)
 	@$(SYNC)
 	@touch $@
 
+ADVISE_PYTHON = printf '%s\n' \
+  "On Debian from 12 and Ubuntu from 24.04: sudo apt update && sudo apt install python3-venv" \
+  "On Ubuntu 22.04, from the community's archive deadsnakes:" \
+  "  sudo apt update && sudo apt install software-properties-common" \
+  "  sudo add-apt-repository ppa:deadsnakes/ppa && sudo apt install python3.12-venv" \
+  "Name any other Python than python3 like this: make PYTHON=python3.12 $(MAKECMDGOALS)" >&2
+
 # --inexact keeps uv itself, and the tools if they are there.
 $(RUNNABLE): uv.lock pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
+	@test -x $(BIN)/pip || $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
 	  echo "Garant needs Python 3.11 or later; '$(PYTHON)' is $$($(PYTHON) --version 2>&1 || true)." >&2; \
-	  echo "Install one and name it: make PYTHON=python3.12 install" >&2; exit 1; }
+	  $(ADVISE_PYTHON); exit 1; }
 	@test -x $(BIN)/pip || $(PYTHON) -m venv $(VENV) || { rm -rf $(VENV); \
-	  echo "'$(PYTHON) -m venv' does not work here. On Debian and Ubuntu: sudo apt install python3-venv" >&2; exit 1; }
+	  echo "'$(PYTHON) -m venv' does not work here." >&2; $(ADVISE_PYTHON); exit 1; }
 	@$(BIN)/uv --version 2>/dev/null | grep -qF 'uv $(UV) ' || $(BIN)/pip install --disable-pip-version-check \
 	  --progress-bar on 'uv==$(UV)' || { echo "uv could not be had: is the package index reachable?" >&2; exit 1; }
 	@echo "installing what uv.lock pins"

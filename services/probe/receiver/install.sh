@@ -28,8 +28,14 @@ print(os.path.realpath(sys.executable))' 2>/dev/null) || continue
   # The service may not read home folders.
   case $service:$found in yes:/home/* | yes:/root/*) ;; *) python=$found && break ;; esac
 done
-[ -n "$python" ] || fail "the agent needs Python 3.11 or newer, with venv. Install it, and run this again:
-  apt install python3-venv (Debian, Ubuntu), or dnf install python3.12 (Red Hat and its like)"
+[ -n "$python" ] || fail "the agent needs Python 3.11 or newer, with venv. A service cannot use one in a home folder.
+Install it as root, and run this again.
+  Debian from 12, Ubuntu from 24.04:
+    apt update && apt install python3-venv
+  Ubuntu 22.04, from the community's archive deadsnakes:
+    apt update && apt install software-properties-common && add-apt-repository ppa:deadsnakes/ppa && apt install python3.12-venv
+  Red Hat and its like:
+    dnf install python3.12"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
