@@ -365,6 +365,9 @@ otlp:
   headersSecret: ""
 
 trial:
+  # -- At least 32 random characters, from which a new trial's passwords are derived. Set it where the chart is rendered
+  # without a cluster, as in Argo CD, and never change it there. Empty makes random passwords.
+  passwordSeed: ""
   image:
     # -- The image with a Kafka and a PostgreSQL in it.
     repository: localhost/garant-trial

@@ -24,3 +24,7 @@ def test_the_values_of_the_installation_guide_are_complete(tmp_path):
 
 def test_the_values_for_oauth_at_a_provider_are_accepted(tmp_path):
     assert refusal("production", "-f", write_example("operations/kafka.md", tmp_path / "v", index=-1)) == ""
+
+
+def test_the_values_for_openshift_are_accepted(tmp_path):
+    assert refusal("production", "-f", write_example("reference/chart.md", tmp_path / "v")) == ""

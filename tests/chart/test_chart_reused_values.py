@@ -10,6 +10,7 @@ import yaml
 from tests.chart.rendering import CHART, VALUES, run
 
 NEWER = (
+    "trial.passwordSeed",
     "userId",
     "kafka.security.usernames",
     "kafka.security.oauth",

@@ -126,7 +126,10 @@ def test_a_preflight_comes_first_and_leaves_nothing() -> None:
     assert weights[0] != weights[1]
     for one in (preflight, topics, named(objects, "ConfigMap", "garant-preflight")):
         policy = one["metadata"]["annotations"]["helm.sh/hook-delete-policy"].split(",")
-        assert {"before-hook-creation", "hook-succeeded", "hook-failed"} <= set(policy)
+        assert {"before-hook-creation", "hook-succeeded"} <= set(policy)
+        # A failed job stays for a day, because Argo CD and Flux do not show its output.
+        assert ("hook-failed" in policy) == (one["kind"] != "Job")
+    assert {job["spec"]["ttlSecondsAfterFinished"] for job in (preflight, topics)} == {86_400}
     args = preflight["spec"]["template"]["spec"]["containers"][0]["args"]
     assert {"--several", "--topics-follow"} <= set(args)
 

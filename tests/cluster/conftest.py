@@ -27,6 +27,7 @@ from tests.cluster.table import Found
 collect_ignore_glob = [] if os.environ.get("GARANT_TEST_CLUSTER") else ["test_*.py"]
 ORDER = (
     "production",
+    "gitops",
     "install",
     "stories",
     "policies",

@@ -37,9 +37,8 @@ def check_out_release(folder: Path, repository: Path = ROOT) -> Path:
 
 
 def _copy(chart: Path) -> Path:
-    """With what its links lead to."""
     folder = Path(tempfile.mkdtemp(prefix="garant-chart-")) / "garant"
-    shutil.copytree(chart, folder, symlinks=False)
+    shutil.copytree(chart, folder)
     return folder
 
 

@@ -134,6 +134,7 @@ def test_an_upgrade_that_cannot_work_changes_nothing(trial: Installation) -> Non
     assert _line(done.out + done.err, r"Topic sla.journal has 6 partitions, the settings ask for 5")
     assert {pod.uid for pod in trial.kube.pods()} == before
     assert trial.kube.waiting_for() == []
+    assert "the settings ask for 5" in trial.kube("logs", "job/garant-preflight"), "Flux's users read it here"
     trial.helm.rollback()
 
 

@@ -15,6 +15,7 @@ from tests.cluster.table import Found
 from tests.upgrade.releases import ROOT, checksum_migrations
 
 LOAD = {"results": 100, "events": 10, "targets": 40}
+REPEATED_VARIABLE = '--set-json=billing.extraEnv=[{"name": "GARANT_LOG_LEVEL", "value": "warning"}]'
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +32,7 @@ def released(sources: Path) -> Images:
 def upgraded(images: Images, sources: Path, released: Images) -> Iterator[Installation]:
     """A trial of the release's chart and images, with a witness of this work tree."""
     made = Installation("upgrade", images)
-    made.install(*released.values(), chart=sources / "deploy" / "chart")
+    made.install(*released.values(), REPEATED_VARIABLE, chart=sources / "deploy" / "chart")
     made.witness.start()
     yield made
     made.remove()
@@ -45,6 +46,12 @@ def test_an_upgrade_from_the_last_release_keeps_everything(
     assert _running(upgraded) == {released}
     _told_while(upgraded, "up", lambda: upgraded.helm.upgrade(CHART, *images.values()))
     assert _running(upgraded) == {images}
+
+
+def test_a_variable_that_replaces_one_of_the_chart_survives_the_upgrade(upgraded: Installation) -> None:
+    """The chart of 0.4.0 lists both variables, and a patch that removes one of them removes both."""
+    asked = "import os; print(os.environ.get('GARANT_LOG_LEVEL'))"
+    assert upgraded.kube.python("deployment/garant-billing", asked).strip() == "warning"
 
 
 def test_a_rollback_keeps_everything(

@@ -47,7 +47,7 @@ def unknown_names(values: Any, known: Any, path: str = "") -> list[str]:
 
 def test_the_values_of_the_example_exist_in_the_chart() -> None:
     examples = blocks(FOLDER / "install.md", "yaml")
-    assert [unknown_names(yaml.safe_load(one), VALUES) for one in examples] == [[]] * 3
+    assert [unknown_names(yaml.safe_load(one), VALUES) for one in examples] == [[]] * 4
 
 
 @pytest.mark.parametrize("page", PAGES, ids=named)

@@ -12,6 +12,10 @@ metadata:
     app.kubernetes.io/name: garant
     app.kubernetes.io/instance: {{ .Release.Name }}
     app.kubernetes.io/managed-by: {{ .Release.Service }}
+  {{- /* A trial's Kafka has no passwords, so it must not start before the policies exist. */}}
+  {{- if include "garant.trial" $root }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
+  {{- end }}
 spec:
   podSelector:
     matchLabels:
@@ -50,6 +54,9 @@ metadata:
     helm.sh/hook: pre-install,pre-upgrade,pre-rollback,test
     helm.sh/hook-weight: "-5"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    {{- include "garant.hookInWave" -3 | nindent 4 }}
+  {{- else if include "garant.trial" $root }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
   {{- end }}
 spec:
   podSelector:

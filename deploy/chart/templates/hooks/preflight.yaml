@@ -111,6 +111,7 @@ metadata:
     helm.sh/hook: {{ $when }},test
     helm.sh/hook-weight: "-5"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    {{- include "garant.hookInWave" -3 | nindent 4 }}
 data:
   agent.yaml: |
     {{- include "garant.probeConfig" . | nindent 4 }}
@@ -128,10 +129,12 @@ metadata:
   annotations:
     helm.sh/hook: {{ $when }}
     helm.sh/hook-weight: "0"
-    # Helm shows the output of a failed job, and then deletes the job.
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    # Helm shows the output of a failed job, but Argo CD and Flux do not. So the job stays until the next try, or for a day.
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    {{- include "garant.hookInWave" -2 | nindent 4 }}
 spec:
+  ttlSecondsAfterFinished: 86400
   backoffLimit: 0
   activeDeadlineSeconds: {{ add 60 (int .Values.kafka.waitSeconds) }}
   template:

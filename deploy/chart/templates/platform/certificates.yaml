@@ -34,6 +34,7 @@ metadata:
   name: {{ include "garant.fullname" $root }}-{{ $service }}-kafka
   labels:
     {{- include "garant.labels" (dict "root" $root "component" $service) | nindent 4 }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 spec:
   secretName: {{ include "garant.kafkaCert" (dict "root" $root "user" $service) }}
   commonName: {{ printf "%sgarant-%s" $root.Values.kafka.prefix $service }}

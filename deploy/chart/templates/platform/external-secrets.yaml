@@ -10,6 +10,7 @@ metadata:
   name: {{ include "garant.secret" $c }}
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 spec:
   refreshInterval: {{ $root.Values.externalSecrets.refreshInterval }}
   secretStoreRef:

@@ -65,6 +65,7 @@ metadata:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    argocd.argoproj.io/hook: PostSync
 spec:
   backoffLimit: 3
   activeDeadlineSeconds: 600

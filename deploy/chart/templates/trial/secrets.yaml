@@ -1,21 +1,28 @@
+{{- /* One of a trial's passwords: (list $ COMPONENT KEY). The one in the cluster wins, so upgrades keep it. Argo CD
+renders without a cluster, and gets the same password each time only from trial.passwordSeed. */}}
+{{- define "garant.trialPassword" -}}
+{{- $root := first . -}}
+{{- $secret := printf "%s-%s" (include "garant.fullname" $root) (index . 1) -}}
+{{- $installed := dig "data" (last .) "" (lookup "v1" "Secret" $root.Release.Namespace $secret | default dict) | b64dec -}}
+{{- $seed := $root.Values.trial.passwordSeed | default (randAlphaNum 40) -}}
+{{ $installed | default (printf "%s/%s/%s" $secret (last .) $seed | sha256sum | trunc 40) }}
+{{- end -}}
 {{- if include "garant.trial" . }}
-{{- /* Made up once and kept over upgrades: what is in the cluster wins. */}}
 {{- $root := . }}
 {{- $full := include "garant.fullname" . }}
-{{- $old := dig "data" dict (lookup "v1" "Secret" .Release.Namespace (printf "%s-trial" $full) | default dict) }}
-{{- $postgres := get $old "postgres-password" | b64dec | default (randAlphaNum 32) }}
-{{- $mail := get $old "mail-password" | b64dec | default (randAlphaNum 32) }}
+{{- $postgres := include "garant.trialPassword" (list . "trial" "postgres-password") }}
+{{- $mail := include "garant.trialPassword" (list . "trial" "mail-password") | quote }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $full }}-trial
   labels:
     {{- include "garant.labels" (dict "root" . "component" "trial-postgres") | nindent 4 }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 stringData:
-  postgres-password: {{ $postgres }}
+  postgres-password: {{ $postgres | quote }}
   mail-password: {{ $mail }}
 {{- range $service := list "billing" "support" "status" }}
-{{- $was := dig "data" dict (lookup "v1" "Secret" $root.Release.Namespace (printf "%s-%s" $full $service) | default dict) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -24,8 +31,9 @@ metadata:
   labels:
     {{- include "garant.labels" (dict "root" $root "component" $service) | nindent 4 }}
     garant.ch/trial: "true"
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 stringData:
-  token: {{ get $was "token" | b64dec | default (randAlphaNum 40) }}
+  token: {{ include "garant.trialPassword" (list $root $service "token") | quote }}
   database-url: postgresql://{{ $service }}:{{ $postgres }}@{{ $full }}-trial-postgres:5432/{{ $service }}
   {{- if eq $service "support" }}
   imap-password: {{ $mail }}
@@ -33,7 +41,6 @@ stringData:
   {{- end }}
 {{- end }}
 {{- range $service, $key := dict "console" "session-key" "portal" "token" }}
-{{- $was := dig "data" dict (lookup "v1" "Secret" $root.Release.Namespace (printf "%s-%s" $full $service) | default dict) }}
 ---
 apiVersion: v1
 kind: Secret
@@ -42,7 +49,8 @@ metadata:
   labels:
     {{- include "garant.labels" (dict "root" $root "component" $service) | nindent 4 }}
     garant.ch/trial: "true"
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 stringData:
-  {{ $key }}: {{ get $was $key | b64dec | default (randAlphaNum 40) }}
+  {{ $key }}: {{ include "garant.trialPassword" (list $root $service $key) | quote }}
 {{- end }}
 {{- end }}

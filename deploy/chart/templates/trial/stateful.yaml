@@ -14,6 +14,7 @@ metadata:
   name: {{ include "garant.name" $c }}
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 spec:
   serviceName: {{ include "garant.name" $c }}
   replicas: 1
@@ -74,6 +75,7 @@ metadata:
   name: {{ include "garant.name" $c }}
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
+  {{- include "garant.beforeHooks" . | nindent 2 }}
 spec:
   selector:
     {{- include "garant.selector" $c | nindent 4 }}
