@@ -139,6 +139,48 @@ check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, an
 	  --cov-report=term-missing:skip-covered --cov-fail-under=100
 	$(BIN)/garant platform asyncapi --check
 
+# Without --strict, a package that the index does not answer for would pass.
+.PHONY: audit
+audit: $(RUNNABLE) ## Look up known vulnerabilities of the packages in uv.lock (needs PyPI)
+	$(BIN)/uv export --quiet --frozen --all-extras --all-groups --no-emit-project --output-file $(VENV)/locked.txt
+	$(BIN)/uv tool run --python $(BIN)/python pip-audit==2.10.1 --strict --disable-pip --requirement $(VENV)/locked.txt
+
+# If the environment had one of these names, make would expand it for every target.
+unexport VERSION BUILD BASE WHEELS
+VERSION = $(patsubst v%,%,$(or $(TAG),$(error Name the release, as in TAG=v1.2.3)))
+# GitHub allows capitals in a repository's name, and registries do not.
+REGISTRY ?= ghcr.io/$(shell echo '$(or $(GITHUB_REPOSITORY),$(error Set REGISTRY or GITHUB_REPOSITORY))' | tr A-Z a-z)
+BUILD = $(BIN)/python deploy/images/build.py --tag $(VERSION) --registry $(REGISTRY)
+BASE = $(or $(PYTHON_IMAGE),$(shell sed -n 's/^BASE = "\(.*\)"/\1/p' deploy/images/build.py))
+WHEELS = dist/garant-$(VERSION)-py3-none-any.whl dist/garant_client-$(VERSION)-py3-none-any.whl
+
+.PHONY: dist
+dist: $(RUNNABLE) ## Put both wheels and the chart into dist/; TAG=v1.2.3 REGISTRY=registry.example/garant (needs Helm)
+	$(BUILD) --chart dist
+	$(BIN)/uv build --wheel --out-dir dist .
+	$(BIN)/uv build --wheel --out-dir dist deploy/client
+
+# The chart has the name of an image, so it goes below charts/.
+.PHONY: push
+push: dist ## Also build the images, and push them and the chart to REGISTRY (needs Docker)
+	docker pull $(BASE)
+	$(BUILD) --release --only garant --only garant-trial \
+	  --base "$$(docker image inspect --format '{{index .RepoDigests 0}}' $(BASE))"
+	docker push $(REGISTRY)/garant:$(VERSION)
+	docker push $(REGISTRY)/garant-trial:$(VERSION)
+	helm push dist/garant-$(VERSION).tgz oci://$(REGISTRY)/charts
+
+.PHONY: ghcr-login
+ghcr-login:
+	echo "$$GH_TOKEN" | docker login ghcr.io --username "$$GITHUB_ACTOR" --password-stdin
+	echo "$$GH_TOKEN" | helm registry login ghcr.io --username "$$GITHUB_ACTOR" --password-stdin
+
+# The release exists already if its tag was made on GitHub's page for releases.
+.PHONY: release
+release: push ## Also attach the wheels to the tag's release on GitHub (needs gh)
+	if gh release view $(TAG) > /dev/null 2>&1; then gh release upload $(TAG) $(WHEELS); else \
+	  gh release create $(TAG) --verify-tag --notes "CHANGELOG.md has the changes and the upgrade steps." $(WHEELS); fi
+
 .PHONY: format
 format: $(STAMP) ## Bring the sources into the checked format
 	$(BIN)/ruff format .

@@ -4,6 +4,7 @@
 deploy/images/build.py                          garant, garant-trial and garant-tests, tagged `dev`
 deploy/images/build.py --only garant --tag 0.1.0 --registry registry.example/garant
 deploy/images/build.py --release --tag 0.1.0 --registry ... --base python:3.14-slim-bookworm@sha256:...
+deploy/images/build.py --chart dist --tag 0.1.0 --registry ...      the chart for those images; needs Helm
 """
 
 from __future__ import annotations
@@ -11,8 +12,10 @@ from __future__ import annotations
 import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -35,9 +38,12 @@ def options(arguments: Sequence[str]) -> argparse.Namespace:
     found.add_argument("--no-cache", action="store_true", help="build every layer anew")
     found.add_argument("--rules-version", type=int, help="pretend other rules: for testing an upgrade")
     found.add_argument("--release", action="store_true", help="refuse what could not be built again")
+    found.add_argument("--chart", metavar="FOLDER", help="build no image, but package the chart for them")
     chosen = found.parse_args(arguments)
     if chosen.release:
         check_release(chosen.base, chosen.tag)
+    if chosen.release or chosen.chart:
+        check_version(chosen.tag)
     return chosen
 
 
@@ -52,6 +58,23 @@ def check_release(base: str, tag: str) -> None:
         raise Refused(f"--tag {tag} is no version: a release is tagged with it (--tag 0.1.0).")
     if _git("status", "--porcelain"):
         raise Refused("The work tree has changes: commit them, so that the image can be built again.")
+
+
+def check_version(tag: str) -> None:
+    """Raises Refused unless the wheels, the chart and the chart's images all have the version `tag`."""
+    chart = "deploy/chart/Chart.yaml"
+    for path, key in (("pyproject.toml", "version"), (chart, "version"), (chart, "appVersion")):
+        if (version := _written(path, rf'^{key} ?[=:] "?([^"\s]+)')) != tag:
+            raise Refused(f"The tag says {tag}, but {key} in {path} is {version}: make them agree.")
+
+
+def package_chart(registry: str, folder: str) -> int:
+    """Packages a copy of the chart whose default images are in `registry`. Returns Helm's exit status."""
+    with tempfile.TemporaryDirectory() as temporary:
+        chart = shutil.copytree(ROOT / "deploy/chart", Path(temporary, "garant"))
+        values = chart / "values.yaml"
+        values.write_text(values.read_text().replace("repository: localhost/", f"repository: {registry}/"))
+        return subprocess.run(["helm", "package", chart, "--destination", folder]).returncode
 
 
 def rules_version() -> str:
@@ -87,6 +110,8 @@ def main(arguments: Sequence[str]) -> int:
     except Refused as refused:
         print(f"error: {refused}", file=sys.stderr)
         return 1
+    if chosen.chart:
+        return package_chart(chosen.registry, chosen.chart)
     for image in chosen.only or IMAGES:
         done = subprocess.run(command(chosen, image), env={**os.environ, "DOCKER_BUILDKIT": "1"})
         if done.returncode != 0:
