@@ -13,7 +13,7 @@ def on_a_third_commit(checkout):
     (checkout.folder / "tests/cluster").mkdir(parents=True)
     for name in ("backup", "upgrade"):
         (checkout.folder / f"tests/cluster/test_{name}.py").touch()
-    for name in ("cc", "date", "docker", "go", "micromamba"):
+    for name in ("actionlint", "cc", "date", "docker", "go", "micromamba"):
         checkout.stand_in(name)
     checkout.stand_in("git", 'if [ "$1" = rev-list ]; then echo 3; else echo abcdef12 2027-01-01; fi')
     checkout.stand_in("dpkg-query", "echo installed")
