@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.terminal.options import json_option, read_option
-from cli.terminal.output import is_interactive, print_fields, print_json, print_table
+from cli.terminal.output import is_interactive, one_line, print_fields, print_json, print_table
 from garant.client import BILLING, STATUS, SUPPORT, RequestRefused, ServiceAway
 from garant.client.status.terms import LIST_TERMS, PUBLISH_TERMS, TermsResponse
 from garant.client.tokens import TokenMissing
@@ -117,7 +117,9 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
     if found.effective_on is None:  # a copy of the built-in terms must not bring their zone along
         terms = msgspec.structs.replace(terms, zone=KnownProfile(SUPPORT.call).read().zone or terms.zone)
     if first_day is None:
-        draft = terms_event(found.version, found.first_day, found.major, terms)
+        draft = terms_event(
+            found.version, found.first_day, found.major, terms, found.built_in_applied is not False
+        )
     else:
         draft = _dated_draft(terms, first_day)
     _print_draft(draft, not as_json, {})
@@ -249,7 +251,15 @@ def _check_warning_names(names: tuple[str, ...]) -> None:
     help="For your first terms: did the built-in ones apply before? Unless the file says, a terminal asks, "
     "and a script answers yes.",
 )
-def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | None = None) -> None:
+@click.option(
+    "--if-changed",
+    is_flag=True,
+    help="Succeed without publishing if this version is already published with the same content. Other "
+    "content under the same version is still refused.",
+)
+def publish_terms(
+    file: Path, dry_run: bool = False, built_in_applied: bool | None = None, if_changed: bool = False
+) -> None:
     """Publish terms from a file like that of `garant terms template`.
 
     The file is JSON or YAML. Old and new terms are shown side by side, with warnings of traps, on standard
@@ -272,6 +282,8 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
         try:
             check_terms(draft, STATUS)
         except RequestRefused as refusal:
+            if if_changed and _report_unchanged(draft, refusal):
+                return
             for field in refusal.fields.keys() & _PLACES.keys():
                 document.refuse(_PLACES[field], refusal.fields[field], missing=True)
             document.check()
@@ -286,7 +298,43 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
     if dry_run:
         click.echo("This was a dry run. Nothing was published.")
         return
-    published = STATUS.call(PUBLISH_TERMS, body=request_body(draft))
+    try:
+        _print_published(STATUS.call(PUBLISH_TERMS, body=request_body(draft)))
+    except RequestRefused as refusal:
+        # Unlike the check above, publishing waits until the service has read an earlier run's event.
+        if not (if_changed and _report_unchanged(draft, refusal)):
+            raise
+
+
+def _report_unchanged(draft: TermsPublished, refusal: RequestRefused) -> bool:
+    """Prints the published version and returns True if `draft` was refused only because it repeats that
+    version. Raises OperatorError if the version has other content."""
+    from cli.commands.terms_preview import list_differences
+
+    versions = STATUS.call(LIST_TERMS, rejected=True) if refusal.status == 409 else []
+    same_name = [
+        published
+        for published in versions
+        if published.version == draft.version and published.effective_on and published.verdict != "rejected"
+    ]
+    if not same_name or any(published.verdict == "partly rejected" for published in same_name):
+        return False
+    for published in same_name:
+        if published.built_in_applied is None:
+            raise OperatorError("The status service is too old for --if-changed. Finish the upgrade first.")
+        if differences := "\n".join(list_differences(published, draft)):
+            raise OperatorError(
+                f"Version {draft.version} is already published with other content (published -> yours):\n"
+                f"{differences}\nA published version cannot be changed. Restore these values, or give the "
+                "file a new `version` and a future `effective_on`."
+            )
+    click.echo(f"unchanged: {one_line(draft.version)}")
+    _print_published(same_name[0])
+    return True
+
+
+def _print_published(published: TermsResponse) -> None:
+    """Prints a version with its verdict. Raises OperatorError if the version was rejected."""
     print_fields(
         {
             "version": published.version,

@@ -9,10 +9,11 @@ from typing import Any
 from msgspec import UNSET
 
 from cli.terminal.output import one_line
+from garant.client.status.terms import TermsResponse
 from garant.events import TermsPublished, TermsPublishedV2
 from garant.terms import Interval
 from shared.terms.drafts.findings import Finding
-from shared.terms.drafts.preview import HolidayChange, Preview, Row
+from shared.terms.drafts.preview import HolidayChange, Preview, Row, compare_terms, terms_in
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
@@ -39,6 +40,24 @@ def format_preview(draft: TermsPublished, preview: Preview, document: Document |
     for warning in format_warnings(preview.warnings, document):
         lines += ["", warning]
     return "\n".join(map(one_line, lines))
+
+
+def list_differences(published: TermsResponse, draft: TermsPublished) -> list[str]:
+    """Returns a line like "* major: false -> true" for each value in which `draft` differs from a published
+    version. The list is empty if both have the same meaning."""
+    rows, holidays = compare_terms(terms_in(published), draft.terms)
+    cells = [
+        (name, str(getattr(published, name)).lower(), str(getattr(draft, name)).lower())
+        for name in ("effective_on", "major", "built_in_applied")
+        if getattr(published, name) != getattr(draft, name)
+    ]
+    cells += (
+        (_format_name(row.path, row.plan), _format_cell(row, row.old), _format_cell(row, row.new))
+        for row in rows
+        if row.is_changed and not row.path.startswith(WORD_KEYS)
+    )
+    lines = [f"* {name}: {old} -> {new}" for name, old, new in (*cells, *_fold_holidays(holidays))]
+    return [one_line(line) for line in (*lines, *_format_words(rows))]
 
 
 def format_warnings(warnings: Iterable[Finding], document: Document | None) -> Iterator[str]:

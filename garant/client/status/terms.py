@@ -47,6 +47,11 @@ class TermsResponse(Answer):
     rejected_in: list[int] = Field(
         default=[], description="The journal partitions that have rejected the terms"
     )
+    built_in_applied: bool | None = Field(
+        default=None,
+        description="Whether this version says that the built-in terms applied before the first terms. Only "
+        "the first version's answer has an effect. Null for the time before the first terms",
+    )
 
     @property
     def zone(self) -> str:

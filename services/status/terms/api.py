@@ -227,6 +227,7 @@ def _responses(
             "effective_on": one.event.effective_on,
             "terms": msgspec.to_builtins(one.event.terms),
             "major": one.event.major,
+            "built_in_applied": one.event.built_in_applied,
             "state": _state(next(accepted), versions, today) if one.verdict == "accepted" else state,
             "verdict": one.verdict,
             "reason": one.reason,

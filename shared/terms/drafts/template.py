@@ -33,6 +33,7 @@ def file_fields(draft: TermsPublished, with_shorthand: bool = False) -> dict[str
     """A draft as a file of JSON has it."""
     fields: dict[str, Any] = _without_ambiguity(without_form(msgspec.to_builtins(draft)))
     del fields["type"]
+    fields["terms"] = fields.pop("terms")  # it must come last, because `format_yaml` appends the plans
     if with_shorthand:
         use_shorthand(fields["terms"])
     return fields
