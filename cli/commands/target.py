@@ -27,7 +27,7 @@ from cli.outages.options import dry_run_option, yes_option
 from cli.terminal.options import author_option, json_option
 from cli.terminal.output import one_line, print_fields, print_json, print_rows, print_table
 from garant.choices import EXCLUSIONS_WARNING
-from garant.client import STATUS
+from garant.client import STATUS, RequestRefused
 from garant.client.status.targets import (
     ADD_TARGET,
     BEGIN_TRIAL,
@@ -123,6 +123,12 @@ def show_target(target: str, as_json: bool) -> None:
     "--try", "is_trial", is_flag=True, help="Test it from each location; add it only if it is reachable."
 )
 @click.option("--id", "target", help="The target's id; made of its name if left out.")
+@click.option(
+    "--if-changed",
+    is_flag=True,
+    help="Succeed without adding or trying it if it already exists with the same settings. Other settings "
+    "under the same name or id are still refused.",
+)
 @probing_options
 def add_target(
     name: str,
@@ -132,6 +138,7 @@ def add_target(
     group: str | None,
     not_public: bool,
     is_trial: bool,
+    if_changed: bool = False,
     **settings: Any,
 ) -> None:
     """Add a target and start monitoring it.
@@ -152,12 +159,47 @@ def add_target(
         "locations": locations or [one.location for one in known.locations],
         "query": settings.pop("query", None),
     }
+    defaults = [] if locations else ["locations"]
+    if group is None and not not_public:
+        group = next((one.group for one in known.groups), None)
+        defaults.append("page_group")
+    body = {**probed, **settings, "page_group": group}
+    if if_changed and _report_unchanged(body, defaults):
+        return
     if is_trial and not _answers_everywhere(probed):
         click.echo("Nothing is added: it does not answer everywhere.", err=True)
         raise SystemExit(1)
-    if group is None and not not_public:
-        group = next((one.group for one in known.groups), None)
-    _print_saved(STATUS.call(ADD_TARGET, body={**probed, **settings, "page_group": group}))
+    try:
+        _print_saved(STATUS.call(ADD_TARGET, body=body))
+    except RequestRefused as refusal:
+        # Unlike the list of targets, adding waits until the service has read an earlier run's event.
+        if not (if_changed and refusal.status == 409 and _report_unchanged(body, defaults)):
+            raise
+
+
+def _report_unchanged(body: dict[str, Any], defaults: list[str]) -> bool:
+    """Prints the target and returns True if the request `body` repeats an existing target. Raises
+    OperatorError if that target has other settings. `defaults` names the fields that were not given."""
+    from cli.commands.target_comparison import check_same_settings, find_existing
+
+    found = find_existing(
+        lambda text: STATUS.read_all(LIST_TARGETS, q=text[:200]), body["name"], body["target"]
+    )
+    if found is None:
+        return False
+    existing = STATUS.call(GET_TARGET, found.target)
+    # The default locations and group change over time, while the command in a pipeline stays the same.
+    kept = {field: value for field in defaults if (value := getattr(existing, field))}
+    check_same_settings(existing, body | kept)
+    click.echo(f"unchanged: {existing.target}")
+    _print_saved(existing)
+    if "locations" in kept and set(existing.locations) != set(body["locations"]):
+        click.echo(
+            "warning: its locations are not today's default. Give --location to compare them.", err=True
+        )
+    if "page_group" in kept and existing.page_group != body["page_group"]:
+        click.echo("warning: its group is not today's default. Give --group to compare it.", err=True)
+    return True
 
 
 @app.command("change")
