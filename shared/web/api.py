@@ -37,6 +37,9 @@ Text = Annotated[str, StringConstraints(max_length=1_000, pattern=r"^[^\x00]*$")
 """Without the character 0, which PostgreSQL cannot store."""
 AnyId = Annotated[Text, StringConstraints(min_length=1)]
 """An id in a path, a query or a body."""
+ShortText = Annotated[Text, StringConstraints(max_length=200)]
+"""For a column of 200 characters. `name: Text = Field(max_length=200)` would not do: the limit of the type
+overrides that of the field."""
 
 
 PORTAL_PREFIX = "/portal"
@@ -66,6 +69,7 @@ def _report_wrong_fields(_request: Request, error: Exception) -> Response:
 
 
 def _printable(part: object) -> object:
+    """Replaces half surrogate pairs, which a message may quote from a request and UTF-8 cannot encode."""
     return part.encode("utf-8", "replace").decode() if isinstance(part, str) else part
 
 
@@ -144,7 +148,7 @@ def answer_errors(api: FastAPI, statuses: Mapping[type[Exception], int]) -> None
 
     def respond(status: int) -> Callable[[Request, Exception], JSONResponse]:
         headers = {"Retry-After": "5"} if status == 503 else None
-        return lambda _request, error: JSONResponse({"detail": str(error)}, status, headers)
+        return lambda _request, error: JSONResponse({"detail": _printable(str(error))}, status, headers)
 
     for kind, status in statuses.items():
         api.add_exception_handler(kind, respond(status))

@@ -87,4 +87,4 @@ def _has_document(number: str) -> ColumnElement[bool]:
 
 def invoice_recipient(account: str) -> str:
     """The id in the outbox of whoever gets an account's invoices; by it their emails can be erased."""
-    return f"invoices-{account}"
+    return f"invoices-{account}"[:200]  # the width of the column `contact`

@@ -13,7 +13,7 @@ from garant.client.fields import Id
 from garant.client.support.fields import RequestTime
 from shared.requests.billing.fields import Day, Line, Money, Reason, SignedMoney
 from shared.requests.request_body import RequestBody
-from shared.web.api import AnyId, Text
+from shared.web.api import AnyId, ShortText, Text
 from shared.web.paging import PageByNumber
 
 Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
@@ -104,7 +104,7 @@ class ResolveQuarantined(RequestBody):
 
 class WithdrawDeclines(RequestBody):
     credits: list[AnyId] = Field(max_length=MAX_CREDITS_AT_ONCE)
-    author: AnyId = Field(min_length=1, max_length=200)
+    author: ShortText = Field(min_length=1)
 
 
 class DeclineCredits(WithdrawDeclines):

@@ -39,7 +39,7 @@ class StatementCorrection(StatementEmail):
 class AnnouncedCredit(BaseModel):
     """A credit as it stands. Amounts are hundredths."""
 
-    credit: AnyId = Field(max_length=500)
+    credit: Annotated[AnyId, Field(max_length=500)]
     subscription: AnyId
     revision: int = Field(ge=1, lt=2**31)
     names: dict[Language, str] = Field(

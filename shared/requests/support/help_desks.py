@@ -5,8 +5,8 @@ from __future__ import annotations
 from pydantic import Field
 
 from shared.requests.request_body import RequestBody
-from shared.web.api import AnyId
+from shared.web.api import ShortText
 
 
 class OrganizationMatch(RequestBody):
-    account: AnyId = Field(description="`unknown`: the organization has no SLA")
+    account: ShortText = Field(min_length=1, description="`unknown`: the organization has no SLA")

@@ -12,6 +12,7 @@ from pydantic import AfterValidator, Base64Bytes, BaseModel, ConfigDict, Field
 
 from garant.email_address import normalize_address
 from shared.locales.locale import Language
+from shared.web.api import ShortText
 from shared.web.paging import PageById
 
 MAX_PDF_BYTES = 1_000_000
@@ -30,7 +31,7 @@ class InvoiceEmail(BaseModel):
 
     kind: Literal["invoice", "credit-note"]
     number: str = Field(pattern=NUMBER)
-    account: str = Field(max_length=200)
+    account: ShortText
     to: Annotated[str, AfterValidator(normalize_address)]
     language: Language
     total: str = Field(max_length=100)
