@@ -43,6 +43,15 @@ def normalize_address(text: str) -> str:
     return whole
 
 
+def is_valid_address(text: str) -> bool:
+    """Whether `normalize_address` accepts `text`, so that an email can be addressed to it."""
+    try:
+        normalize_address(text)
+    except InvalidAddress:
+        return False
+    return True
+
+
 def _ascii_domain(domain: str) -> str:
     try:
         ascii_domain = domain.encode("idna").decode().lower().removesuffix(".")

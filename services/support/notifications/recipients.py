@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from sqlalchemy import Connection, select
 
 from garant.choices import Role
+from garant.email_address import is_valid_address
 from garant.time import HOUR
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
@@ -16,7 +17,9 @@ from services.support.tables import outgoing_emails
 def list_invited(connection: Connection, role: Role | None) -> list[str]:
     """The addresses of the invited people with `role`. If nobody has it, the admins take their place, and
     without an admin everybody does. With no `role`, it is everybody who is not just an auditor."""
-    people = {one.email: set(one.roles or ()) for one in find_staff(connection, invited=True) if one.email}
+    invited = find_staff(connection, invited=True)
+    # Earlier releases invited addresses like anna@example,com, which must not stop the emails to the others.
+    people = {one.email: set(one.roles or ()) for one in invited if one.email and is_valid_address(one.email)}
     for wanted in ({role}, {Role.ADMIN}, set(Role)) if role else (set(Role) - {Role.AUDITOR}, set(Role)):
         if addresses := [address for address, roles in people.items() if roles & wanted]:
             return addresses

@@ -9,6 +9,7 @@ from pydantic import AfterValidator, Field, StringConstraints
 from garant.choices import Role
 from garant.client.support.fields import EmailAddress, Line, check_one_line
 from garant.client.support.staff import TemplateText
+from garant.email_address import is_valid_address
 from shared.locales.locale import Language
 from shared.requests.request_body import RequestBody
 from shared.requests.support.portal import Secret
@@ -39,9 +40,16 @@ class StaffRoles(StaffChange):
     roles: list[Role] = Field(min_length=1)
 
 
+def _check_address(address: str) -> str:
+    """Keeps the address as it was typed, because signing in compares it with what the person types."""
+    if not is_valid_address(address):
+        raise ValueError("no email can be sent to this address; write it like anna@example.com")
+    return address
+
+
 class Invitation(StaffRoles):
-    address: EmailAddress
-    name: Line = Field(default="", max_length=200)
+    address: Annotated[EmailAddress, AfterValidator(_check_address)]
+    name: Annotated[Line, Field(max_length=200)] = ""
     language: Language | None = Field(default=None, description="Of the email; without it none is sent")
 
 

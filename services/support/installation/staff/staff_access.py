@@ -14,6 +14,7 @@ from sqlalchemy import Connection, delete, func, select, update
 from garant.choices import Role
 from garant.client.support.contacts import Recipient
 from garant.client.support.staff import StaffMember, StaffSession
+from garant.email_address import is_valid_address
 from garant.errors import Conflict, NotFound
 from garant.time import DAY
 from services.support.installation.sign_in import links, sessions
@@ -73,7 +74,7 @@ def set_roles(connection: Connection, person: str, roles: list[Role], *, force: 
 def find_due_link(connection: Connection, asked: StaffLinkRequest, now: int) -> dict[str, str] | None:
     """The row of the link that a request gets at `now` (ms), if it gets one."""
     address, c = asked.address.lower(), staff_links.c
-    if not (found := find_staff(connection, email=address, invited=True)):
+    if not is_valid_address(address) or not (found := find_staff(connection, email=address, invited=True)):
         return None
     own = (c.person == found[0].person) & (c.created_at > now - DAY)
     unused = connection.execute(select(func.count(c.browser_digest)).where(own)).scalar_one()
