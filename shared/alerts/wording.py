@@ -24,14 +24,20 @@ from garant.client.support.staff_alerts import (
     TrialAlert,
     UrgentTickets,
 )
+from garant.errors import InvalidRequest
 from garant.money import format_amount
 from garant.time import MINUTE
+from shared.calendar import UnknownZone
 from shared.conditions.wording import link_case, word_advice, word_case
 from shared.figures.month_wording import word_termination
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.terms.wording.locale import terms_locale
 
+UNUSABLE_VALUE = (
+    "the alert has a value that cannot be used; send times and periods in the years 1970 to 2099, "
+    "finite numbers, and texts in valid Unicode"
+)
 _IN_TITLE = 3
 _CHECKS_MOST = 4
 _NAME_LENGTH = 60
@@ -59,7 +65,19 @@ def alert_locale(language: Language) -> Locale:
 
 
 def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
-    """Times are in the alert's zone."""
+    """Puts an alert into words, with times in the alert's zone. Raises InvalidRequest if the alert has a
+    value that cannot be written, such as a time in the year 300,000: alerts also arrive through the APIs."""
+    try:
+        return _write_alert(alert, language)
+    except InvalidRequest:
+        raise
+    except UnknownZone as error:
+        raise InvalidRequest(f"zone: {error}") from None
+    except (ValueError, OverflowError, OSError) as error:  # `datetime` raises all three for distant times
+        raise InvalidRequest(UNUSABLE_VALUE) from error
+
+
+def _write_alert(alert: StaffAlert, language: Language) -> AlertText:
     writer, about = _Writer(alert_locale(language), alert), alert.about
     match about:
         case TargetsChanged():
@@ -74,6 +92,8 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
             times = ((writer.customer(one.account), writer.time(one.at)) for one in about.accounts)
             rows = ((account, writer.text("quarantined_at", at=at)) for account, at in times)
         case BudgetsUsed():
+            if about.missed != about.count and about.percent not in (50, 90):
+                raise InvalidRequest("percent: send 50 or 90, unless every budget is missed")
             key = "budget_missed" if about.missed == about.count else f"budget_{about.percent}"
             title, rows = writer.text(key, who=writer.customers(about)), writer.budgets_rows(about)
             path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"

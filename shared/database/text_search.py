@@ -24,6 +24,12 @@ _LONGEST = 200
 """A longer query is searched as it is: PostgreSQL refuses an expression that is too complex."""
 
 
+def is_storable(text: str) -> bool:
+    """False for a text with the character 0 or half a surrogate pair. PostgreSQL cannot store such a text,
+    and fails on a query that looks for it."""
+    return re.search("[\0\ud800-\udfff]", text) is None
+
+
 def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[bool]:
     """The condition that one of the columns contains `query`: "backerei" and "BAECKEREI" find "Bäckerei"."""
     conditions = [column.icontains(query, autoescape=True) for column in columns]

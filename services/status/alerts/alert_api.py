@@ -12,7 +12,7 @@ from sqlalchemy import Engine
 from garant.client.status.alerts import LISTED_ON_REQUEST, SentAlert
 from garant.client.support.staff_alerts import StaffAlert, TrialAlert
 from garant.errors import NotFound
-from services.status.alerts.alert_store import list_alerts, queue_alert
+from services.status.alerts.alert_store import check_alert, list_alerts, queue_alert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.web.api import AnyId
 
@@ -44,9 +44,11 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
     @routes.post("/alerts", status_code=204)
     def raise_alert(alert: Annotated[StaffAlert, Body()]) -> None:
         """Sends an alert of another service, once for its id."""
+        # Older alerts are deleted by this time, so it must not be in the future.
+        alert = alert.model_copy(update={"at": min(alert.at, clock())})
+        check_alert(alert)
         with write_transaction(engine) as connection:
-            # Older alerts are deleted by this time, so it must not be in the future.
-            queue_alert(connection, alert.model_copy(update={"at": min(alert.at, clock())}), console_url)
+            queue_alert(connection, alert, console_url)
 
     @routes.post("/alerts/test", status_code=202)
     def test() -> SentAlert:

@@ -5,17 +5,31 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection
 
+import structlog
+from pydantic import ValidationError
 from sqlalchemy import Connection, delete, func, select
 
 from garant.client.status.alerts import AlertCall, SentAlert
 from garant.client.support.staff_alerts import StaffAlert
+from garant.errors import InvalidRequest
 from garant.time import DAY
 from services.status.subscribers.webhooks import ALERT_PREFIX, queue_alert_calls
 from services.status.tables import alerts, webhook_calls
-from shared.alerts.wording import describe_alert
+from shared.alerts.wording import UNUSABLE_VALUE, describe_alert
 from shared.database import insert_missing
 
+log = structlog.get_logger()
+
 KEPT_MS = 30 * DAY
+
+
+def check_alert(alert: StaffAlert) -> None:
+    """Raises InvalidRequest unless the alert can be stored, read back and put into words."""
+    try:
+        stored = StaffAlert.model_validate_json(alert.model_dump_json())
+    except ValueError as error:
+        raise InvalidRequest(UNUSABLE_VALUE) from error
+    describe_alert(stored, "en")
 
 
 def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> None:
@@ -53,8 +67,12 @@ def list_alerts(
         calls[call.announcement].append(AlertCall(hook=call.hook, state=call.state, reason=call.reason))
     found = []
     for row in rows:
-        alert = StaffAlert.model_validate_json(row.body)
-        text = describe_alert(alert, "en")
+        try:
+            alert = StaffAlert.model_validate_json(row.body)
+            text = describe_alert(alert, "en")
+        except (ValidationError, InvalidRequest):  # earlier releases stored alerts without `check_alert`
+            log.warning("status.alert.unreadable", alert=row.alert)
+            continue
         found.append(
             SentAlert(
                 alert=row.alert,

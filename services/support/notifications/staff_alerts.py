@@ -23,6 +23,7 @@ from services.support.tables import staff, tickets
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_alert
 from shared.database import Clock, lock_name
+from shared.database.text_search import is_storable
 
 log = structlog.get_logger()
 
@@ -39,12 +40,13 @@ _ROLES = {
 def queue_alert(
     connection: Connection, settings: SupportSettings, alert: StaffAlert, clock: Clock
 ) -> AlertReceipt:
-    """Queue an email to each recipient in the caller's transaction, unless the outbox has it."""
+    """Queue an email to each recipient in the caller's transaction, unless the outbox has it. Raises
+    InvalidRequest."""
     has_own_email = isinstance(alert.about, ConditionChanged) and alert.about.condition.has_own_email
     if has_own_email or not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
     settings = apply_profile(connection, settings)
-    if isinstance(about := alert.about, IbanChanged):
+    if isinstance(about := alert.about, IbanChanged) and is_storable(about.author or ""):
         name = connection.scalar(select(staff.c.name).where(staff.c.person == about.author))
         if name not in (None, about.author):  # staff IDs say nothing to the reader
             named = about.model_copy(update={"author": f"{name} ({about.author})"})
@@ -97,6 +99,8 @@ def _find_subject(connection: Connection, alert: StaffAlert) -> tuple[str, str |
         return "", None
     lock_name(connection, "contacts")  # nobody may be erased meanwhile
     c, ticket = tickets.c, alert.about.tickets[0]
+    if not is_storable(ticket.ticket + ticket.account):
+        return "", None
     is_it = (c.ticket == ticket.ticket) & (c.account == ticket.account) & c.contact.is_not(None)
     row = connection.execute(select(c.subject, c.contact).where(is_it)).one_or_none()
     return (row.subject, row.contact) if row and row.subject else ("", None)

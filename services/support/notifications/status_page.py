@@ -15,6 +15,7 @@ from sqlalchemy import Connection, func, select
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import NotificationState
 from garant.client.support.staff_alerts import SETTLED_MINUTES
+from garant.errors import InvalidRequest
 from garant.time import MINUTE, Instant, parse_instant
 from services.support.contacts.contacts import find_by_address
 from services.support.email.sending.outbox import cancel_waiting, queue_email
@@ -25,6 +26,7 @@ from services.support.email.writing.write_email import AUTOMATIC_HEADERS, write_
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
+from shared.calendar import UnknownZone
 from shared.clock import Clock
 from shared.database import lock_name
 from shared.locales.durations import format_minutes_nowrap
@@ -127,7 +129,7 @@ def write_status_email(
     settings: SupportSettings, notification: StatusNotification, now: Instant, *, is_customer: bool = False
 ) -> Email:
     """Write the email. The link to unsubscribe is in the text, and in headers for mail programs (RFC 2369);
-    over https one click is enough (RFC 8058)."""
+    over https one click is enough (RFC 8058). Raises InvalidRequest if its times are in an unknown zone."""
     about, unsubscribe_url = notification.about, notification.unsubscribe_url
     purpose = f"status-{about.kind}"
     values = notification.model_dump(include={"vendor", "product", "zone", "page_url", "unsubscribe_url"})
@@ -153,7 +155,10 @@ def write_status_email(
 
 def _values(about: About, language: Language, zone: str) -> dict[str, Any]:
     def moment(text: str) -> str:
-        return format_instant(parse_instant(text), zone, language)
+        try:
+            return format_instant(parse_instant(text), zone, language)
+        except UnknownZone as error:
+            raise InvalidRequest(f"zone: {error}") from None
 
     match about:
         case ConfirmSubscription():

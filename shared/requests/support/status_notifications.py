@@ -6,6 +6,7 @@ never logged, and `DELETE /contacts/CONTACT` makes support erase it.
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Annotated, Literal, get_args
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
@@ -32,6 +33,14 @@ def _instant(text: str) -> str:
     return text
 
 
+def _check_period(text: str) -> str:
+    try:
+        date.fromisoformat(f"{text}-01" if len(text) == len("2026-11") else text)
+    except ValueError:
+        raise ValueError("send a day or a month that exists, such as 2026-11-20 or 2026-11") from None
+    return text
+
+
 def _link(text: str) -> str:
     if not text.startswith(("https://", "http://")):
         raise ValueError("a link begins with https:// or http://")
@@ -40,6 +49,7 @@ def _link(text: str) -> str:
 
 _Id = Annotated[str, Field(pattern=r"^[a-z0-9/_-]{1,200}$")]
 _PostKey = Annotated[str, Field(pattern=r"^(incident|maintenance)/[a-z0-9_-]{1,40}/[a-z0-9/_-]{1,100}$")]
+_Period = Annotated[str, Field(pattern=r"^[0-9]{4}-[0-9]{2}(-[0-9]{2})?$"), AfterValidator(_check_period)]
 Moment = Annotated[str, AfterValidator(_instant)]
 Name = Annotated[str, Field(max_length=MAX_NAME_LENGTH)]
 Link = Annotated[str, Field(max_length=800, pattern=r"^[!-~]+$"), AfterValidator(_link)]
@@ -111,9 +121,7 @@ class HistoryCorrected(_Part):
 
     kind: Literal["corrected"] = "corrected"
     components: tuple[Name, ...] = Field(min_length=1, max_length=1_000)
-    periods: tuple[Annotated[str, Field(pattern=r"^[0-9]{4}-[0-9]{2}(-[0-9]{2})?$")], ...] = Field(
-        min_length=1, max_length=200
-    )
+    periods: tuple[_Period, ...] = Field(min_length=1, max_length=200)
 
 
 About = Annotated[
