@@ -18,9 +18,9 @@ from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
 from garant.client.author import current_author
-from garant.errors import OperatorError, Unavailable
+from garant.errors import InvalidRequest, OperatorError, Unavailable
 from garant.events import TermsPublished
-from garant.events.codec import encode
+from garant.events.codec import Undecodable, decode_as, encode
 from garant.events.origin import ORIGIN, Origin
 from shared.clock import Clock
 from shared.kafka.cloudevents import AUTHOR, event_headers
@@ -81,8 +81,13 @@ class EventPublisher:
         return [params.Depends(turn)]
 
     async def publish(self, event: Struct) -> None:
-        """Publishes `event` on its topic. Raises Unavailable."""
+        """Publishes `event` on its topic. Raises Unavailable, and InvalidRequest for an event that readers
+        would reject: on a compacted topic, such a record would replace the last good one."""
         data, headers = encode(event), {}
+        try:
+            decode_as(type(event), data)
+        except Undecodable as error:
+            raise InvalidRequest(f"the change cannot be saved: {error}") from None
         if isinstance(event, TermsPublished):
             # An attempt that timed out may still arrive after the next one. A second copy would be judged
             # again, on another day perhaps; with the same origin the journal drops it.
