@@ -42,7 +42,7 @@ def options(arguments: Sequence[str]) -> argparse.Namespace:
     chosen = found.parse_args(arguments)
     if chosen.release:
         check_release(chosen.base, chosen.tag)
-    if chosen.release or chosen.chart:
+    if chosen.chart:
         check_version(chosen.tag)
     return chosen
 
