@@ -12,7 +12,7 @@ fullnameOverride: ""
 commonLabels: {}
 
 image:
-  # -- Where the image is: in your own registry, as there is no public one yet.
+  # -- Where the image is, such as `registry.example/garant`.
   repository: localhost/garant
   # -- Empty is the chart's appVersion.
   tag: ""

@@ -88,4 +88,4 @@ def test_with_strimzi_the_archive_is_restored_by_a_super_user_in_a_pod_that_reac
 @pytest.mark.parametrize("page", PAGES, ids=named)
 def test_manifests_shown_are_yaml(page: Path) -> None:
     for block in blocks(page, "yaml"):
-        assert yaml.safe_load(block)
+        assert any(list(yaml.safe_load_all(block)))
