@@ -19,6 +19,7 @@ from shared.database import wall_clock
 from shared.kafka.blocking_reader import read_topic
 from shared.topics import JOURNAL, PROBE_TARGETS, REJECTED, TERMS_EVENTS, UPTIME_CHANGES
 from tests.commands.helper import garant, refusal
+from tests.faults.garant_processes import process_starter
 from tests.librdkafka import Raw, open_producer, send, wait_for_markers
 from tests.postgres_server import PostgresServer
 from tests.sla.service import sla_service
@@ -42,6 +43,7 @@ def count(kafka, topic):
 def start(tmp_path, monkeypatch):
     """Starts an instance with a home of its own; commands call the last one."""
     pages = []
+    process_starter()  # its first call must be in the main thread, and a test may start a page in another
 
     def start_page(**settings):
         pages.append(StatusPage(tmp_path / f"home-{len(pages)}", **settings))
