@@ -5,17 +5,14 @@ from __future__ import annotations
 from operator import not_
 from typing import Annotated
 
-from pydantic import BaseModel, ConfigDict, Field, ValidationInfo, field_validator
+from pydantic import Field, ValidationInfo, field_validator
 
 from garant.client.status.incidents import Impact, Status
+from shared.requests.request_body import RequestBody
 from shared.requests.status.fields import Components, InstantText, Texts, Title
 
 
-class _Request(BaseModel):
-    model_config = ConfigDict(extra="forbid")
-
-
-class Post(_Request):
+class Post(RequestBody):
     """Whom a post on the status page is sent to.
 
     A field that has its default is left out of the request's digest, so that a request which was first sent
@@ -33,7 +30,7 @@ class Post(_Request):
     )
 
 
-class ChosenOutage(_Request):
+class ChosenOutage(RequestBody):
     """The outages of a target that overlap an interval, which staff add to an incident or remove from it."""
 
     target: str = Field(max_length=200)
@@ -75,11 +72,11 @@ class NewUpdate(Post):
     targets: _Targets | None = Field(default=None, exclude_if=lambda targets: targets is None)
 
 
-class EditedTitle(_Request):
+class EditedTitle(RequestBody):
     title: Title = Field(description="It replaces the title in all languages")
 
 
-class EditedUpdate(_Request):
+class EditedUpdate(RequestBody):
     text: Texts = Field(description="It replaces the text in all languages")
 
 

@@ -4,9 +4,11 @@ import json
 
 import pytest
 from fastapi.testclient import TestClient
+from pydantic import ValidationError
 
 from garant.errors import NotFound
 from shared.requests.billing.imports import PutColumnMapping
+from shared.requests.status.page import NewUpdate
 from shared.web.api import new_api
 
 
@@ -28,6 +30,11 @@ def post(path, body):
 def test_the_texts_of_a_body_must_be_unicode(text, status):
     for fields in ({"headers": [text]}, {"headers": ["a"], "values": {"plan": {text: "gold"}}}):
         assert post("/store", {"columns": {}, **fields}).status_code == status
+
+
+def test_the_targets_of_a_post_must_be_unicode():
+    with pytest.raises(ValidationError, match="string_unicode"):
+        NewUpdate(text={"en": "Mended."}, targets=["shop\ud83d"])
 
 
 def test_a_refusal_can_quote_what_is_no_unicode():
