@@ -254,7 +254,7 @@ def _check_warning_names(names: tuple[str, ...]) -> None:
 @click.option(
     "--if-changed",
     is_flag=True,
-    help="Succeed without publishing if this version is already published with the same content. Other "
+    help="Succeed without publishing if the same content is already published for that date. Other "
     "content under the same version is still refused.",
 )
 def publish_terms(
@@ -279,15 +279,18 @@ def publish_terms(
             built_in_applied = _ask_about_built_in_terms()
         if built_in_applied is not None:
             draft = replace(draft, built_in_applied=built_in_applied)
+        states_built_in = is_in_file or built_in_applied is not None
         try:
             check_terms(draft, STATUS)
         except RequestRefused as refusal:
-            if if_changed and _report_unchanged(draft, refusal):
+            if if_changed and _report_unchanged(draft, states_built_in):
                 return
             for field in refusal.fields.keys() & _PLACES.keys():
                 document.refuse(_PLACES[field], refusal.fields[field], missing=True)
             document.check()
             raise
+        if if_changed and _report_unchanged(draft, states_built_in):
+            return
         preview = preview_terms(draft, _today(draft.terms.zone), STATUS, BILLING, SUPPORT)
     except OperatorError as error:
         is_away = isinstance(error, ServiceAway | TokenMissing)
@@ -300,37 +303,21 @@ def publish_terms(
         return
     try:
         _print_published(STATUS.call(PUBLISH_TERMS, body=request_body(draft)))
-    except RequestRefused as refusal:
+    except RequestRefused:
         # Unlike the check above, publishing waits until the service has read an earlier run's event.
-        if not (if_changed and _report_unchanged(draft, refusal)):
+        if not (if_changed and _report_unchanged(draft, states_built_in)):
             raise
 
 
-def _report_unchanged(draft: TermsPublished, refusal: RequestRefused) -> bool:
-    """Prints the published version and returns True if `draft` was refused only because it repeats that
-    version. Raises OperatorError if the version has other content."""
-    from cli.commands.terms_preview import list_differences
+def _report_unchanged(draft: TermsPublished, states_built_in: bool) -> bool:
+    """Prints the published version that `draft` repeats, and returns whether there is one."""
+    from cli.commands.terms_comparison import find_repeated
 
-    versions = STATUS.call(LIST_TERMS, rejected=True) if refusal.status == 409 else []
-    same_name = [
-        published
-        for published in versions
-        if published.version == draft.version and published.effective_on and published.verdict != "rejected"
-    ]
-    if not same_name or any(published.verdict == "partly rejected" for published in same_name):
-        return False
-    for published in same_name:
-        if published.built_in_applied is None:
-            raise OperatorError("The status service is too old for --if-changed. Finish the upgrade first.")
-        if differences := "\n".join(list_differences(published, draft)):
-            raise OperatorError(
-                f"Version {draft.version} is already published with other content (published -> yours):\n"
-                f"{differences}\nA published version cannot be changed. Restore these values, or give the "
-                "file a new `version` and a future `effective_on`."
-            )
-    click.echo(f"unchanged: {one_line(draft.version)}")
-    _print_published(same_name[0])
-    return True
+    repeated = find_repeated(draft, STATUS.call(LIST_TERMS, rejected=True), states_built_in)
+    if repeated is not None:
+        click.echo(f"unchanged: {one_line(repeated.version)}")
+        _print_published(repeated)
+    return repeated is not None
 
 
 def _print_published(published: TermsResponse) -> None:

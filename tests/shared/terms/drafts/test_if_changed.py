@@ -9,6 +9,7 @@ import pytest
 from fastapi import FastAPI
 from fastapi.responses import JSONResponse
 
+from cli.commands.terms_comparison import find_repeated
 from cli.commands.terms_preview import list_differences
 from garant.client.reading import read as read_answer
 from garant.client.status.terms import TermsResponse
@@ -88,12 +89,12 @@ def test_meaning_is_compared_and_spelling_is_not(read, old, new, differences):
 def test_a_folder_of_versions_is_published_once(published, tmp_path):
     first = TERMS.replace("major:", "built_in_applied: no\nmajor:")
     later = TERMS.replace("2020-01-01", "2099-01-01")
-    files = [tmp_path / name for name in ("first", "replaced", "latest")]
-    for file, text in zip(files, (first, later, later), strict=True):
+    files = [tmp_path / name for name in ("first", "later")]
+    for file, text in zip(files, (first, later), strict=True):
         file.write_text(text.replace("v3", file.name))
         assert "dry run" in garant(PUBLISH, str(file), "--dry-run")
         assert "unchanged" not in garant(PUBLISH, str(file))
-    for file, event, state in zip(files, published, ("in force", "replaced", "coming"), strict=True):
+    for file, event, state in zip(files, published, ("in force", "coming"), strict=True):
         for text in (file.read_text(), json.dumps(file_fields(event)), garant("terms show", file.name)):
             file.write_text(text)
             shown = garant(PUBLISH, str(file))
@@ -102,11 +103,51 @@ def test_a_folder_of_versions_is_published_once(published, tmp_path):
     assert garant(PUBLISH, str(files[0]), "--dry-run").startswith("unchanged")
     assert "published already" in refusal("terms publish", str(files[0]))
     assert "built_in_applied: false -> true" in refusal(PUBLISH, str(files[0]), "--built-in-applied=yes")
-    assert len(published) == 3
+    assert garant(PUBLISH, str(files[1]), "--built-in-applied=no").startswith("unchanged")
+    assert len(published) == 2
+
+
+def test_an_answer_about_the_built_in_terms_need_not_be_repeated(published, read):
+    read(TERMS)
+    garant("terms publish f --built-in-applied=no")
+    assert garant(PUBLISH, "f").startswith("unchanged")
+
+
+@pytest.mark.parametrize("day", ["2020-01-01", "2099-01-01"])
+def test_a_new_name_alone_publishes_nothing(published, read, day):
+    for name in ("v3", "v4"):
+        read(TERMS.replace("2020-01-01", day).replace("v3", name))
+        shown = garant(PUBLISH, "f")
+    assert shown.startswith("unchanged: v3\n")
+    assert len(published) == 1
+
+
+def test_going_back_to_a_replaced_version_needs_a_new_name(published, read):
+    good = TERMS.replace("2020-01-01", "2099-01-01")
+    for text in (good, good.replace("v3", "oops").replace("99.95\n", "99.99\n")):
+        read(text)
+        garant(PUBLISH, "f")
+    read(good)
+    assert "v3 was replaced by version oops" in refusal(PUBLISH, "f")
+    read(good.replace("v3", "v4"))
+    garant(PUBLISH, "f")
+    assert [event.version for event in published] == ["v3", "oops", "v4"]
 
 
 def test_a_repeat_that_only_publishing_notices_is_unchanged(published, read, monkeypatch):
-    monkeypatch.setattr("shared.terms.drafts.preview.check_terms", lambda *_: None)
+    is_behind = False
+
+    def check_while_behind(*_):
+        nonlocal is_behind
+        is_behind = True
+
+    def find_and_catch_up(draft, listed, states_built_in):
+        nonlocal is_behind
+        listed, is_behind = [] if is_behind else listed, False
+        return find_repeated(draft, listed, states_built_in)
+
+    monkeypatch.setattr("shared.terms.drafts.preview.check_terms", check_while_behind)
+    monkeypatch.setattr("cli.commands.terms_comparison.find_repeated", find_and_catch_up)
     read(TERMS)
     assert [garant(PUBLISH, "f").startswith("unchanged") for _ in range(2)] == [False, True]
     read(TERMS.replace("major: false", "major: true"))
