@@ -148,7 +148,8 @@ sla:
   replicas: 1
   # -- Settings of the service by their names: `GARANT_SLA_SNAPSHOT_EVERY_S: 10` (docs/reference/settings.md).
   settings: {}
-  # -- More variables, as in a pod. One with the name of a variable of the chart replaces it.
+  # -- More variables, as in a pod. One with the name of a variable of the chart replaces it,
+  # except for GARANT_HOME, GARANT_KAFKA_BOOTSTRAP and GARANT_SLA_INSTANCE.
   extraEnv: []
   # -- More rules of its network policy, for what connections.yaml does not name: `[{from: [...], ports: [...]}]`.
   extraIngress: []

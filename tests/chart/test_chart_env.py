@@ -56,3 +56,10 @@ def test_an_extra_variable_can_extend_the_value_that_it_replaces():
     extra = json.dumps([{"name": name, "value": f"$({name}),probe=http://agent:28091"}])
     extended = env_of(render("trial", f"--set-json=status.extraEnv={extra}"), *status)[name]
     assert extended == env_of(render("trial"), *status)[name] + ",probe=http://agent:28091"
+
+
+def test_a_reference_keeps_the_value_from_before_the_replacement():
+    level = "GARANT_LOG_LEVEL"
+    extra = json.dumps([{"name": "COPY", "value": f"$({level})"}, {"name": level, "value": "debug"}])
+    env = env_of(render("trial", f"--set-json=status.extraEnv={extra}"), "Deployment", "garant-status")
+    assert (env["COPY"], env[level]) == ("info", "debug")

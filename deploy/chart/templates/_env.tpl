@@ -242,7 +242,7 @@
 
 {{/* A container's variables, from the component's context and any number of YAML lists: (list $c FIRST SECOND ...).
 Server-side apply, which Helm 4 uses, refuses a name that occurs twice. So a later variable replaces an earlier one,
-and may still refer to its value as $(NAME). */}}
+whose value is filled in where $(NAME) referred to it. */}}
 {{- define "garant.uniqueEnv" -}}
 {{- $env := list -}}
 {{- $byName := dict -}}
@@ -250,9 +250,9 @@ and may still refer to its value as $(NAME). */}}
 {{- $earlier := get $byName .name -}}
 {{- if and $earlier (not (include "garant.isInstalledTwice" (list (first $) .name))) -}}
 {{- $env = without $env $earlier -}}
-{{- if and .value (hasKey $earlier "value") -}}
-{{- $_ := set $variable "value" (replace (printf "$(%s)" .name) $earlier.value .value) -}}
-{{- end -}}
+{{- range append $env $variable }}{{ if and .value (hasKey $earlier "value") -}}
+{{- $_ := set . "value" (replace (printf "$(%s)" $earlier.name) $earlier.value .value) -}}
+{{- end }}{{ end -}}
 {{- end -}}
 {{- $env = append $env $variable -}}
 {{- $_ := set $byName .name $variable -}}
