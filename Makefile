@@ -155,7 +155,7 @@ BASE = $(or $(PYTHON_IMAGE),$(shell sed -n 's/^BASE = "\(.*\)"/\1/p' deploy/imag
 WHEELS = dist/garant-$(VERSION)-py3-none-any.whl dist/garant_client-$(VERSION)-py3-none-any.whl
 
 .PHONY: dist
-dist: $(RUNNABLE) ## Put both wheels and the chart into dist/; TAG=v1.2.3 REGISTRY=registry.example/garant (needs Helm)
+dist: $(RUNNABLE) ## Put both wheels and the chart into dist/; TAG=v1.2.3 REGISTRY=registry.example (needs Helm)
 	$(BUILD) --chart dist
 	$(BIN)/uv build --wheel --out-dir dist .
 	$(BIN)/uv build --wheel --out-dir dist deploy/client
@@ -178,7 +178,7 @@ ghcr-login:
 # The release exists already if its tag was made on GitHub's page for releases.
 .PHONY: release
 release: push ## Also attach the wheels to the tag's release on GitHub (needs gh)
-	if gh release view $(TAG) > /dev/null 2>&1; then gh release upload $(TAG) $(WHEELS); else \
+	if gh release view $(TAG) > /dev/null 2>&1; then gh release upload $(TAG) $(WHEELS) --clobber; else \
 	  gh release create $(TAG) --verify-tag --notes "CHANGELOG.md has the changes and the upgrade steps." $(WHEELS); fi
 
 .PHONY: format
