@@ -16,6 +16,7 @@ from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, ShortText, Text
 from shared.web.paging import PageByNumber
 
+_WordedReason = Annotated[Reason, Field(pattern=r"^[^\x00]*\w[^\x00]*$")]
 Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
 NewConditions = tuple[SignedMoney, bool, date | None, bool]
 
@@ -108,14 +109,12 @@ class WithdrawDeclines(RequestBody):
 
 
 class DeclineCredits(WithdrawDeclines):
-    reason: Reason | None = Field(
-        default=None, pattern=r"^[^\x00]*\w[^\x00]*$", description="The customer reads it"
-    )
+    reason: _WordedReason | None = Field(default=None, description="The customer reads it")
     amounts: dict[AnyId, Money] = Field(default={}, description="What you expect to be unpaid, by credit")
 
 
 class _GoodwillDecision(RequestBody):
-    reason: Reason = Field(pattern=r"^[^\x00]*\w[^\x00]*$", description="The customer reads it")
+    reason: _WordedReason = Field(description="The customer reads it")
     author: Line
     dry_run: bool = Field(default=False, description="Only show what would happen")
 

@@ -106,6 +106,7 @@ def test_a_key_gives_nothing_else(it: Restorable, http: TestClient, other: dict[
         ({"percent": "5"}, "either"),
         ({"amount": "0"}, "comes to 0"),
         ({"reason": "    "}, "reason"),
+        ({"reason": "..."}, "reason"),
     ],
 )
 def test_a_wrong_request_gives_nothing(
