@@ -246,7 +246,7 @@ status:
   priorityClassName: ""
   terminationGracePeriodSeconds: 60
   resources:
-    requests: {cpu: 50m, memory: 128Mi}
+    requests: {cpu: 50m, memory: 160Mi}
     limits: {memory: 1Gi}
   public:
     # -- The pods that serve the page to visitors, behind the Service `RELEASE-status-public`. 0 is status.replicas. They

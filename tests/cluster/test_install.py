@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 
-from tests.cluster.installed import COMPONENTS, FETCH, SERVICES, Installation
+from tests.cluster.installed import COMPONENTS, FETCH, Installation
+from tests.cluster.other_charts import ROOT
 from tests.cluster.portal_pod import ASK, CONFINED
 from tests.cluster.table import Found
 
 MB = 1_000_000
-AT_REST = 120 * MB
+BENCHMARKS = ROOT / "docs/reference/benchmarks.md"
+COLUMNS = ("sla", "probe", "billing", "support", "status", "status-public", "console", "portal")
+TOLERANCE = 1.2
 AGENTS = 3
 
 
@@ -49,13 +53,14 @@ def test_the_portal_answers_and_its_pod_cannot_use_staff_s_routes(trial: Install
     assert json.loads(trial.kube.python("deployment/garant-portal", ASK)) == CONFINED
 
 
-def test_every_service_at_rest_needs_less_than_120_mb(trial: Installation, found: Found) -> None:
+def test_every_service_at_rest_needs_what_the_manual_says(trial: Installation, found: Found) -> None:
     measured = trial.kube.memory()
     of_pods = {pod.name: measured[pod.name] for pod in trial.kube.pods()}
     found.figures["memory at rest, MB"] = {name: round(used / MB) for name, used in of_pods.items()}
-    services = {pod.name for name in SERVICES for pod in trial.kube.pods(name)}
-    assert all(of_pods[name] > 0 for name in services)
-    assert {name: used for name, used in of_pods.items() if name in services and used >= AT_REST} == {}
+    (row,) = re.findall(r"^\| at rest, without shared libraries .*", BENCHMARKS.read_text(), re.M)
+    for service, stated in zip(COLUMNS, re.findall(r"\d+", row), strict=True):
+        used = [of_pods[pod.name] / MB for pod in trial.kube.pods(service)]
+        assert 0 < min(used) <= max(used) <= int(stated) * TOLERANCE, f"{service}: update {BENCHMARKS.name}"
 
 
 def test_the_status_service_finds_every_service_well(trial: Installation) -> None:
