@@ -112,6 +112,20 @@ def test_the_check_comes_before_the_topics_and_before_any_service_changes(templa
     assert jobs == [[], ["garant-preflight"], ["garant-topics"], []]
 
 
+def test_argo_checks_the_front_ends_although_an_operator_brings_their_secrets(template):
+    job = named(template(*CASES["everything"]), "Job", "garant-preflight")
+    assert {"console", "portal", "receiver"} <= set(job["spec"]["template"]["spec"]["containers"][0]["args"])
+
+
+@pytest.mark.parametrize("case", ["trial", "everything"])
+def test_no_hook_asks_flux_to_print_its_log(template, tmp_path, case):
+    assert json.dumps(template(*CASES[case])).count("hook-output-log-policy") == 3
+    # No option of Helm hides its git commit, which is empty in Flux.
+    hooks = tmp_path / "chart/templates/_hooks.tpl"
+    hooks.write_text(hooks.read_text().replace("(first .).Capabilities.HelmVersion.GitCommit", '""'))
+    assert "hook-output-log-policy" not in json.dumps(template(*CASES[case]))
+
+
 def test_trials_share_no_password_unless_they_share_a_seed(template):
     seeds = ("", "", "a" * 32, "b" * 32)
     trials = [template(f"trial: {{passwordSeed: '{seed}'}}") for seed in seeds]

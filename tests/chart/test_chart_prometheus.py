@@ -51,12 +51,13 @@ def test_only_the_agent_that_counts_requests_logs_in_as_the_user_who_may():
         render_with()
     objects = render_with(kafkaSecret="counting")
     counting, other = (
-        json.dumps(named(objects, "StatefulSet", f"garant-probe-{one}")) for one in ("prom", "zurich")
+        json.dumps(named(objects, "StatefulSet", f"garant-probe-{one}"), sort_keys=True)
+        for one in ("prom", "zurich")
     )
     for text in (
         'garant-requests"',
         '"secretName": "counting"',
-        '"name": "counting", "key": "kafka-username"',
+        '"key": "kafka-username", "name": "counting"',
     ):
         assert text in counting
         assert text not in other

@@ -143,7 +143,7 @@ def test_a_console_can_be_added_where_an_operator_brings_its_secret() -> None:
     def checked(spec: Object) -> bool:
         return "console" in spec["containers"][0]["args"]
 
-    job = named(render("everything"), "Job", "garant-preflight")["spec"]["template"]["spec"]
+    job = named(render("everything", "--is-upgrade"), "Job", "garant-preflight")["spec"]["template"]["spec"]
     assert not checked(job)
     assert checked(named(render("everything"), "Pod", "garant-test")["spec"])
     console = (

@@ -2,8 +2,10 @@
 {{- define "garant.preflightPod" -}}
 {{- $root := .root -}}
 {{- $services := list "sla" "billing" "support" "status" "probe" -}}
-{{- /* The console, the portal and the receiver can be added later. Where an operator brings a Secret, that is there only after the upgrade. */}}
-{{- $isLater := and .before (or $root.Values.externalSecrets.enabled $root.Values.certManager.enabled) }}
+{{- /* The console, the portal and the receiver can be added later. Where an operator brings a Secret, that is there only after Helm's upgrade.
+Argo CD applies it before the check, and always renders the chart as an install without a cluster. */}}
+{{- $hasOperator := or $root.Values.externalSecrets.enabled $root.Values.certManager.enabled }}
+{{- $isLater := and .before $hasOperator (or $root.Release.IsUpgrade (lookup "v1" "Secret" $root.Release.Namespace "")) }}
 {{- if not $isLater }}{{ $services = concat $services (include "garant.frontEnds" $root | fromJsonArray) }}{{ end -}}
 {{- /* So is the portal's in a trial of an earlier release. */}}
 {{- if and .before (include "garant.trial" $root) }}{{ $services = without $services "portal" }}{{ end -}}
@@ -131,7 +133,7 @@ metadata:
     helm.sh/hook-weight: "0"
     # Helm shows the output of a failed job, but Argo CD and Flux do not. So the job stays until the next try, or for a day.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "garant.printHookLog" (list . "hook-failed") | nindent 4 }}
     {{- include "garant.hookInWave" -2 | nindent 4 }}
 spec:
   ttlSecondsAfterFinished: 86400
@@ -154,6 +156,6 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
+    {{- include "garant.printHookLog" (list . "hook-succeeded,hook-failed") | nindent 4 }}
 spec:
   {{- include "garant.preflightPod" $c | nindent 2 }}

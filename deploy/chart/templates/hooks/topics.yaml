@@ -10,7 +10,7 @@ metadata:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-weight: "5"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "garant.printHookLog" (list . "hook-failed") | nindent 4 }}
     {{- include "garant.hookInWave" -1 | nindent 4 }}
 spec:
   ttlSecondsAfterFinished: 86400

@@ -64,7 +64,7 @@ metadata:
   annotations:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "garant.printHookLog" (list . "hook-failed") | nindent 4 }}
     argocd.argoproj.io/hook: PostSync
 spec:
   backoffLimit: 3

@@ -18,3 +18,9 @@ annotations:
 argocd.argoproj.io/hook: Sync
 argocd.argoproj.io/sync-wave: {{ . | quote }}
 {{- end -}}
+
+{{/* Makes Helm print a hook's log: (list $ "hook-failed"). Flux's helm-controller 1.6 crashes on this annotation, so
+only the `helm` command gets it. Programs that use Helm as a library report no git commit. */}}
+{{- define "garant.printHookLog" -}}
+{{- if (first .).Capabilities.HelmVersion.GitCommit }}helm.sh/hook-output-log-policy: {{ last . }}{{ end -}}
+{{- end -}}
