@@ -31,7 +31,14 @@ WITHDRAWAL = "withdrawal/"
 
 def read_audience(connection: Connection, post: str) -> Post:
     """Whom a phase of maintenance goes to: the people whom staff last chose for this maintenance."""
-    return find_audience(_read_changes(connection, post.split("/")[1]))
+    changes = _read_changes(connection, post.split("/")[1])
+    audience = find_audience(changes)
+    if "/announced/" in post:
+        # A cancellation may be stored before a silent move is dispatched, and must not add readers to it.
+        planned = find_audience([change for change in changes if change.action != "cancelled"])
+        audience.notify_subscribers &= planned.notify_subscribers
+        audience.notify_customers &= planned.notify_customers
+    return audience
 
 
 def find_audience(changes: Sequence[Row[Any]]) -> Post:
