@@ -62,6 +62,7 @@ class History:
     starts: dict[str, Event] = field(default_factory=dict)
     changes: dict[str, list[Event]] = field(default_factory=dict)
     cancellations: dict[str, list[Event]] = field(default_factory=dict)
+    usage: dict[str, list[Event]] = field(default_factory=dict)
     states: dict[str, list[Event]] = field(default_factory=dict)
     observations: dict[str, list[Event]] = field(default_factory=dict)
     corrections: dict[str, list[Event]] = field(default_factory=dict)
@@ -117,13 +118,13 @@ def is_valid(history: History, event: Event, recorded_at: int) -> bool:
     if kind in START_EVENTS:
         is_new = event["subscription"] not in history.starts
         return is_new and event["term"] in START_EVENTS[kind] and Fraction(event["price"]) >= 0
-    if kind in ("SubscriptionChanged", "SubscriptionCancelled"):
+    if kind in ("SubscriptionChanged", "SubscriptionCancelled", "UsageCharged"):
         start = history.starts.get(event["subscription"])
         if start is None or start["account"] != event["account"]:
             return False
         if kind == "SubscriptionCancelled":
             return event["ends_on"] is None or bool(event["ends_on"] >= start["starts_on"])
-        return Fraction(event.get("price") or "0") >= 0
+        return Fraction(event.get("price") or event.get("amount") or "0") >= 0
     if kind in ("MaintenanceAnnounced", "DowntimeCorrected"):
         return parse(event["starts_at"]) <= parse(event["ends_at"])
     if kind == "DowntimeExcluded":
@@ -180,6 +181,7 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
     for kinds, events_by_id, key in (
         (("SubscriptionChanged",), history.changes, "subscription"),
         (("SubscriptionCancelled",), history.cancellations, "subscription"),
+        (("UsageCharged",), history.usage, "subscription"),
         (("TargetStateChanged",), history.states, "target"),
         (("TargetObserved",), history.observations, "target"),
         (("RequestsCounted",), history.counts, "target"),

@@ -1,4 +1,4 @@
-"""Random terms with any zone, plans, and every other field of the second to the fourth form."""
+"""Random terms with any zone, plans, and every other field of the second to the fifth form."""
 
 from collections.abc import Callable
 from datetime import date
@@ -38,6 +38,11 @@ IN_MINUTES = (
     {"down": "8h", "serious": "1m", "moderate": "0m", "limited": "2h"},
 )
 OUT_OF_HOURS = (None, None, "0m", "30m", "90m", "4h", "12h", "72h")
+CLAIMS = (
+    *({"within_months": months} for months in (0, 2)),
+    *({"within_days": days, "from": "outage"} for days in (0, 5, 30, 30)),
+    {"within_months": 1, "from": "outage"},
+)
 # They sound like figures, and change none.
 WORDS = {
     "clauses": [
@@ -101,6 +106,26 @@ def random_v4_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
     if body["uptime"]:
         for period in LENGTHS:
             body.setdefault("plans", {})[f"by {period}"] = {"uptime": {**body["uptime"], "period": period}}
+    return body
+
+
+def random_v5_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
+    """Valid terms of form 5. The plans `together` and `worst` change how targets are judged."""
+    body = random_v4_terms(rng, zone, day)
+    plans = body.setdefault("plans", {})
+    if body["uptime"]:
+        body["uptime"]["period"] = rng.choice(("month", "month", "month", "quarter", "year"))
+    for sections in (body, *plans.values()):
+        if sections.get("uptime") and rng.random() < 0.7:
+            sections["uptime"]["targets"] = "worst"
+        if "credits" in sections and rng.random() < 0.8:
+            sections["credits"]["claim"] = rng.choice(CLAIMS)
+    if body["uptime"]:
+        for rule in ("together", "worst"):
+            plans[rule] = {"uptime": {**body["uptime"], "targets": rule}, "outage": body["outage"]}
+    for sections in (body, *plans.values()):
+        if ({**body, **sections}["uptime"] or {}).get("targets") == "worst":
+            sections["outage"] = None
     return body
 
 

@@ -66,6 +66,8 @@ def read_terms(event: dict[str, Any]) -> Body | None:
     of_plans = [{**body, **sections} for sections in body.get("plans", {}).values()]
     if event.get("form", 3) < 4 and any(map(_needs_fourth_form, [body, *of_plans])):
         return None
+    if event.get("form", 3) < 5 and any(map(_needs_fifth_form, [body, *of_plans])):
+        return None
     return body if is_zone(body["zone"]) and all(map(_holds_together, [body, *of_plans])) else None
 
 
@@ -78,6 +80,11 @@ def _needs_fourth_form(body: Body) -> bool:
         or "out_of_hours" in (body["support"] or {})
         or any(name in body for name in WORDS)
     )
+
+
+def _needs_fifth_form(body: Body) -> bool:
+    claim = body.get("credits", {}).get("claim") or {}
+    return "targets" in (body["uptime"] or {}) or "within_months" in claim or "from" in claim
 
 
 def _read_first_form(body: Body) -> Body | None:
@@ -104,6 +111,8 @@ def _holds_together(body: Body) -> bool:
     if body["outage"] is not None and body["uptime"] is None:
         return False
     if body["outage"] is not None and body["uptime"].get("measure") == "requests":
+        return False
+    if body["outage"] is not None and body["uptime"].get("targets") == "worst":
         return False
     if (support := body["support"]) is None:
         return True
