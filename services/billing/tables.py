@@ -275,6 +275,25 @@ invoice_starts = Table(
 last row of a subscription counts. NULL: the subscription was restored from Kafka, which does not have that
 date, and is not invoiced until somebody sets it."""
 
+product_names = Table(
+    "product_names",
+    metadata,
+    Column("subscription", String(200), primary_key=True),
+    Column("product", Text, nullable=False),
+)
+"""The names by which customers know their subscriptions. They are on no topic."""
+
+usage_fees = Table(
+    "usage_fees",
+    metadata,
+    Column("subscription", String(200), primary_key=True),
+    Column("month", Date, primary_key=True),
+    Column("amount", _AMOUNT, nullable=False),
+    Column("at", _INSTANT, nullable=False),
+    Column("recorded_at", _INSTANT, nullable=False),
+)
+"""The `UsageCharged` that applies to each month, whoever has published it."""
+
 column_mappings = Table(
     "column_mappings",
     metadata,

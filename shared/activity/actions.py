@@ -13,6 +13,7 @@ _CAUSES = {
     "subscription.imported": ["POST /imports"],
     "subscription.columns_mapped": ["PUT /column-mappings"],
     "subscription.invoice_from": ["PUT /subscriptions/{}/invoice-from"],
+    "subscription.named": ["PUT /subscriptions/{}/product"],
     "subscription.waived": ["POST /subscriptions/{}/waivers"],
     "subscription.released": ["POST /waiting-invoices/release"],
     "subscription.invoiced_elsewhere": ["POST /waiting-invoices/invoiced-elsewhere"],

@@ -76,6 +76,7 @@ class SubscriptionResponse(Answer):
     promised_percent: str | None = Field(
         default=None, description="The promised uptime in percent, or null if no uptime is promised"
     )
+    product: str = Field(default="", description="The name that the customer sees; absent if there is none")
 
 
 class SubscriptionSummary(Answer):
@@ -213,6 +214,7 @@ CHECK_CHANGE = Endpoint("POST", "/subscriptions/{subscription}/changes/check", d
 CANCEL_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
 WITHDRAW_CANCELLATION = Endpoint("DELETE", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
 SET_INVOICE_FROM = Endpoint("PUT", "/subscriptions/{subscription}/invoice-from", NoneType)
+SET_PRODUCT = Endpoint("PUT", "/subscriptions/{subscription}/product", NoneType)
 LIST_SUBSCRIPTION_EVENTS = Endpoint("GET", "/subscription-events", list[SubscriptionEventResponse])
 LIST_PLANS = Endpoint("GET", "/plans", list[PlanResponse])
 GET_UPTIME_PROMISE = Endpoint("GET", "/uptime-promise", PromiseResponse)

@@ -35,6 +35,7 @@ from services.billing.subscriptions.describe import (
     summarize_subscription,
 )
 from services.billing.subscriptions.plans import PlanMissing, check_plan, find_promise_delays, list_plans
+from services.billing.subscriptions.products import read_product, read_products, store_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import (
@@ -49,12 +50,13 @@ from services.billing.subscriptions.store import (
 from services.billing.summaries import read_summaries
 from services.billing.tables import customers, subscriptions
 from shared.calendar import local_date
-from shared.database import Clock, read_transaction
+from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.billing.fields import Day, PlanName
 from shared.requests.billing.subscriptions import (
     CancelSubscription,
     ChangeSubscription,
     SetInvoiceFrom,
+    SetProduct,
     StartSubscription,
     SubscriptionEventQuery,
     SubscriptionQuery,
@@ -84,15 +86,18 @@ def subscription_routes(
         response: Response,
         invoice_from: date | None = None,
         last_event: int | None = None,
+        product: str = "",
     ) -> SubscriptionResponse:
         try:
-            subscription, is_new = record_event(engine, event, clock, key, invoice_from, last_event)
+            subscription, is_new = record_event(
+                engine, event, clock, key, invoice_from, last_event, product=product
+            )
         except PlanMissing as error:
             raise _wrong_plan(error) from None
         response.status_code = 201 if is_new else 200
         with read_transaction(engine) as connection:
-            versions = accepted_terms(connection)
-        return describe_subscription(subscription, today(), versions)
+            versions, product = accepted_terms(connection), read_product(connection, subscription.id)
+        return describe_subscription(subscription, today(), versions, product)
 
     def account_of(subscription: str) -> str:
         with read_transaction(engine) as connection:
@@ -117,7 +122,14 @@ def subscription_routes(
             check_terms_come_first(read_region(connection))
             if "currency" not in body.model_fields_set:
                 (body.currency,) = find_default_currencies(connection, rules, [body.subscription]).values()
-        return record(body.to_event(), key, response, body.invoice_from)
+        return record(body.to_event(), key, response, body.invoice_from, product=body.product)
+
+    @routes.put("/subscriptions/{subscription}/product", status_code=204)
+    def set_product(subscription: AnyId, body: SetProduct) -> Response:
+        """Sets the name by which the customer knows a subscription. Issued invoices keep the old name."""
+        with write_transaction(engine) as connection:
+            store_products(connection, {read_subscription(connection, subscription).id: body.product})
+        return Response(status_code=204)
 
     @routes.put("/subscriptions/{subscription}/invoice-from", status_code=204)
     def invoice_from(subscription: AnyId, body: SetInvoiceFrom) -> Response:
@@ -190,7 +202,8 @@ def subscription_routes(
             else:
                 ids = cut(list_on_plan(connection, page.plan or None, day, *chosen), page, str)
             subscriptions, versions = read_subscriptions(connection, ids), accepted_terms(connection)
-        return [describe_subscription(subscriptions[id], day, versions) for id in ids]
+            products = read_products(connection, ids)
+        return [describe_subscription(subscriptions[id], day, versions, products.get(id, "")) for id in ids]
 
     @routes.get("/subscription-summaries", response_model=list[SubscriptionSummary])
     def summaries(
@@ -251,7 +264,8 @@ def subscription_routes(
         """Shows a subscription as it is today, or as it was or will be on a local date."""
         with read_transaction(engine) as connection:
             found, versions = read_subscription(connection, subscription), accepted_terms(connection)
-        return describe_subscription(found, on or today(), versions)
+            product = read_product(connection, subscription)
+        return describe_subscription(found, on or today(), versions, product)
 
     return routes
 

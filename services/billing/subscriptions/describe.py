@@ -21,13 +21,15 @@ from shared.terms.versions import TermsVersions
 
 
 def describe_subscription(
-    subscription: Subscription, today: date, versions: TermsVersions | None = None
+    subscription: Subscription, today: date, versions: TermsVersions | None = None, product: str = ""
 ) -> SubscriptionResponse:
     """The subscription on `today`, or on its first day if that is to come."""
     day = max(today, subscription.started.starts_on)
     later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
     fields = structs.asdict(subscription.started)
     del fields["plan"]
+    if product:
+        fields["product"] = product
     if versions is not None:
         fields |= _describe_plan(subscription, day, versions)
     return SubscriptionResponse(

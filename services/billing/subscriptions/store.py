@@ -18,6 +18,7 @@ from garant.events import SubscriptionCancelled, SubscriptionChanged, Subscripti
 from garant.events.codec import decode_event
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
+from services.billing.subscriptions.products import read_product, store_products
 from services.billing.subscriptions.state import Subscription, apply_event, fold_events
 from services.billing.tables import (
     EVENT_OUTBOX,
@@ -40,14 +41,15 @@ def record_event(
     last_event: int | None = None,
     *,
     is_published: bool = False,
+    product: str = "",
 ) -> tuple[Subscription, bool]:
     """Records `event` and adds it to the outbox. Returns the subscription after it, and whether the event
     changed it.
 
     An event that is repeated changes nothing: one with the same idempotency key, an identical start or,
-    without a key, one that is identical to the subscription's last event. `invoice_from` is for a new
-    subscription, see `set_invoice_from`. `last_event` is the number of the last event that the caller knows
-    of, and `is_published` says that another system has published the event, so that we do not. Raises
+    without a key, one that is identical to the subscription's last event. `product` and `invoice_from` (see
+    `set_invoice_from`) are for a new subscription. `last_event` is the number of the last event that the
+    caller knows of, and `is_published` says that another system has published the event already. Raises
     Conflict where the key or the id was used for something else, or there is a newer event, NotFound where
     the subscription was never started, and InvalidRequest like `apply_event` and `check_plan`. What is
     published already may have any plan.
@@ -60,6 +62,11 @@ def record_event(
                 raise Conflict(
                     f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
                     "`garant subscription invoice-from` changes that"
+                )
+            if product and product != read_product(connection, event.subscription):
+                raise Conflict(
+                    f"{event.subscription} has already started and its product is not {product}; "
+                    "`garant subscription product` changes that"
                 )
             return fold_events(earlier), False
         if not earlier and not isinstance(event, SubscriptionStarted):
@@ -81,6 +88,8 @@ def record_event(
         )
         if invoice_from is not None:
             _store_invoice_from(connection, event.subscription, invoice_from, clock)
+        if product:
+            store_products(connection, {event.subscription: product})
         return after, after != before
 
 

@@ -27,5 +27,9 @@ PlanName = Annotated[Text, StringConstraints(max_length=MAX_PLAN)]
 """The name of a plan in the terms; empty for their base."""
 Reason = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=3)]
 Line = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
+ProductName = Annotated[
+    Text, StringConstraints(max_length=100), AfterValidator(lambda name: " ".join(name.split()))
+]
+"""The name by which a customer knows a subscription, on one line; empty for none."""
 Day = Annotated[date, Field(ge=date(FIRST_YEAR, 1, 1), le=date(LAST_YEAR, 12, 31))]
 """A local date. The limits catch typing errors, which would lead to invoices for centuries."""

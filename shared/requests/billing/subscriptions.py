@@ -11,7 +11,7 @@ from garant.choices import V2_TERMS_WARNING, Language, Term
 from garant.client.fields import Id
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted, start_event_type
 from garant.money import parse_amount
-from shared.requests.billing.fields import Day, Money, PlanName, Targets
+from shared.requests.billing.fields import Day, Money, PlanName, ProductName, Targets
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId
 from shared.web.paging import PageById, PageByNumber
@@ -42,10 +42,13 @@ class StartSubscription(RequestBody):
         default=None,
         description="For a customer of another system before: invoice only terms that start from then on",
     )
+    product: ProductName = Field(default="", description='The name that the customer sees, such as "API"')
 
     def to_event(self) -> SubscriptionStarted:
         parsed = {"targets": tuple(self.targets), "price": parse_amount(self.price)}
-        return start_event_type(self.term)(**{**self.model_dump(exclude={"invoice_from"}), **parsed})
+        return start_event_type(self.term)(
+            **{**self.model_dump(exclude={"invoice_from", "product"}), **parsed}
+        )
 
 
 class ChangeSubscription(RequestBody):
@@ -87,6 +90,12 @@ class SetInvoiceFrom(RequestBody):
     """Terms that start on or after the local date `invoice_from` are invoiced here."""
 
     invoice_from: Day
+
+
+class SetProduct(RequestBody):
+    """The name that the customer sees, such as "API". An empty name removes it."""
+
+    product: ProductName
 
 
 class SubscriptionQuery(PageById):
