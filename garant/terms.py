@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from datetime import date
+from datetime import date, timedelta
 from decimal import Decimal
 from functools import cache, cached_property
 from typing import Annotated, Any, Literal, NamedTuple, get_args
 
+import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import asdict, astuple, fields, force_setattr, replace
 
@@ -218,6 +219,9 @@ class UptimeTerms(_Section, frozen=True):
     """If true, the days of a period before the subscription starts or after it ends count as uptime."""
     share_of: Annotated[Literal["period", "month"], Since(4)] = "period"
     """Whether the percentages of `credit` are of the period's fee, or of its mean monthly fee."""
+    targets: Annotated[Literal["together", "worst"], Since(5)] = "together"
+    """With `together`, the outages of a subscription's targets add up. With `worst`, each target is judged
+    alone, and the target that earns the highest credit decides the period."""
 
     @property
     def shares(self) -> tuple[Share, ...]:
@@ -455,14 +459,37 @@ class QuotaTerms(_Section, frozen=True):
         return self.per_hour.get(currency) if self.per_hour else self.chf_per_hour
 
 
+ClaimDays = Annotated[int, Meta(ge=0, le=3_660)]
+
+
 class Claim(_Section, frozen=True):
     """Requires the customer to claim each credit.
 
-    The claim is due `within_days` after the last date of the credit's period or outage. If `within_days` is
-    None, the customer may claim at any time.
+    The claim is due `within_days` after the last date of the credit's period or outage, or `within_months`
+    calendar months after the end of that date's month. If `within_days` is None, the customer may claim at
+    any time.
     """
 
-    within_days: Annotated[int, Meta(ge=0, le=3_660)] | None
+    within_days: Annotated[ClaimDays | UnsetType | None, Since(5, ClaimDays | None, was_required=True)] = (
+        UNSET
+    )
+    within_months: Annotated[Annotated[int, Meta(ge=0, le=120)] | None, Since(5)] = None
+    runs_from: Annotated[Literal["period", "outage"], Since(5)] = msgspec.field(default="period", name="from")
+    """With `outage`, the time to claim a period's credit runs from the end of the period's last outage."""
+
+    def __post_init__(self) -> None:
+        if (self.within_days is UNSET) == (self.within_months is None):
+            raise ValueError("give either within_days or within_months")
+        if self.within_days is None and self.runs_from == "outage":
+            raise ValueError("from: outage needs a deadline; give a number of days, or remove from")
+        super().__post_init__()
+
+    def deadline(self, last_day: date) -> date | None:
+        """Returns the last date for a claim whose time runs from `last_day`, or None if there is no limit."""
+        if self.within_months is not None:
+            years, month = divmod(last_day.month + self.within_months, 12)
+            return date(last_day.year + years, month + 1, 1) - timedelta(days=1)
+        return last_day + timedelta(days=self.within_days) if isinstance(self.within_days, int) else None
 
 
 class Cap(_WithShare, frozen=True):
@@ -672,6 +699,8 @@ class Terms(_Section, frozen=True, dict=True):
 def _check_measure(uptime: UptimeTerms | None, outage: OutageTerms | None, name: str) -> None:
     if uptime is not None and outage is not None and uptime.measure == "requests":
         raise ValueError(f"measure: requests has no outages; set {name} to null")
+    if uptime is not None and outage is not None and uptime.targets == "worst":
+        raise ValueError(f"targets: worst allows no credit for a single outage; set {name} to null")
 
 
 def _own_sections(plan: Plan) -> dict[str, Any]:

@@ -89,7 +89,7 @@ UPTIME_CHANGES = Topic(
 )
 SUBSCRIPTION_EVENTS = Topic(
     "subscription.events",
-    "Subscriptions started, changed and cancelled.",
+    "Subscriptions started, changed and cancelled, and their usage fees.",
     "account",
     Spread.ACCOUNTS,
     (
@@ -97,6 +97,7 @@ SUBSCRIPTION_EVENTS = Topic(
         events.SubscriptionStartedV2,
         events.SubscriptionChanged,
         events.SubscriptionCancelled,
+        events.UsageCharged,
     ),
 )
 TICKET_EVENTS = Topic(

@@ -23,6 +23,7 @@ from garant.events import (
     SubscriptionEvent,
     TargetEvent,
     TicketEvent,
+    UsageCharged,
 )
 from garant.events.origin import ORIGIN
 from garant.money import Amount
@@ -38,6 +39,7 @@ from shared.tracing.context import TRACEPARENT
 JOURNALLED: tuple[type[Any], ...] = (
     *get_args(TargetEvent),
     *get_args(SubscriptionEvent),
+    UsageCharged,
     *get_args(TicketEvent),
     *get_args(AnyTermsPublished),
     ClockAdvanced,

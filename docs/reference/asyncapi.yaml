@@ -112,8 +112,8 @@ channels:
         bindingVersion: 0.5.0
   subscription.events:
     address: subscription.events
-    description: 'Subscriptions started, changed and cancelled. Key: account; one partition holds all of an account''s
-      records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept for ever.'
+    description: 'Subscriptions started, changed and cancelled, and their usage fees. Key: account; one partition
+      holds all of an account''s records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept for ever.'
     messages:
       SubscriptionStarted:
         $ref: '#/components/messages/SubscriptionStarted'
@@ -123,6 +123,8 @@ channels:
         $ref: '#/components/messages/SubscriptionChanged'
       SubscriptionCancelled:
         $ref: '#/components/messages/SubscriptionCancelled'
+      UsageCharged:
+        $ref: '#/components/messages/UsageCharged'
     bindings:
       kafka:
         topic: subscription.events
@@ -1512,6 +1514,23 @@ components:
             type: string
             description: the record's account
           bindingVersion: 0.5.0
+    UsageCharged:
+      name: UsageCharged
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.UsageCharged
+      payload:
+        $ref: '#/components/schemas/UsageCharged'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
     TicketOpened:
       name: TicketOpened
       headers:
@@ -1737,6 +1756,7 @@ components:
               - garant.SubscriptionStartedV2
               - garant.SubscriptionChanged
               - garant.SubscriptionCancelled
+              - garant.UsageCharged
               - garant.TicketOpened
               - garant.SeverityChanged
               - garant.TicketClassified
@@ -2524,7 +2544,35 @@ components:
     Claim:
       title: Claim
       description: Requires the customer to claim each credit. The claim is due `within_days` after the last date
-        of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
+        of the credit's period or outage, or `within_months` calendar months after the end of that date's month.
+        If `within_days` is None, the customer may claim at any time.
+      type: object
+      properties:
+        within_days:
+          type:
+          - integer
+          - 'null'
+          minimum: 0
+          maximum: 3660
+          format: int64
+        within_months:
+          type:
+          - integer
+          - 'null'
+          minimum: 0
+          maximum: 120
+          format: int64
+          default: null
+        from:
+          enum:
+          - outage
+          - period
+          default: period
+          title: ClaimFrom
+      required: []
+      additionalProperties: false
+    ClaimV2:
+      title: ClaimV2
       type: object
       properties:
         within_days:
@@ -2949,7 +2997,8 @@ components:
         claim:
           title: Claim
           description: Requires the customer to claim each credit. The claim is due `within_days` after the last
-            date of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
+            date of the credit's period or outage, or `within_months` calendar months after the end of that date's
+            month. If `within_days` is None, the customer may claim at any time.
           type:
           - object
           - 'null'
@@ -2961,13 +3010,22 @@ components:
               minimum: 0
               maximum: 3660
               format: int64
+            within_months:
+              type:
+              - integer
+              - 'null'
+              minimum: 0
+              maximum: 120
+              format: int64
+              default: null
+            from:
+              enum:
+              - outage
+              - period
+              default: period
+              title: ClaimFrom
           required: []
           additionalProperties: false
-          not:
-            description: Required too, but may be null.
-            not:
-              required:
-              - within_days
           default: null
         at_end:
           enum:
@@ -2997,9 +3055,7 @@ components:
           default: days
           title: CreditTermsV2Fee
         claim:
-          title: Claim
-          description: Requires the customer to claim each credit. The claim is due `within_days` after the last
-            date of the credit's period or outage. If `within_days` is None, the customer may claim at any time.
+          title: ClaimV2
           type:
           - object
           - 'null'
@@ -3600,6 +3656,7 @@ components:
           - $ref: '#/components/schemas/SubscriptionStartedV2'
           - $ref: '#/components/schemas/SubscriptionChanged'
           - $ref: '#/components/schemas/SubscriptionCancelled'
+          - $ref: '#/components/schemas/UsageCharged'
           - $ref: '#/components/schemas/TicketOpened'
           - $ref: '#/components/schemas/SeverityChanged'
           - $ref: '#/components/schemas/TicketClassified'
@@ -4578,6 +4635,12 @@ components:
               - period
               default: period
               title: UptimeTermsShareOf
+            targets:
+              enum:
+              - together
+              - worst
+              default: together
+              title: UptimeTermsTargets
           required:
           - target_percent
           - close_after_hours
@@ -6788,6 +6851,12 @@ components:
               - period
               default: period
               title: UptimeTermsShareOf
+            targets:
+              enum:
+              - together
+              - worst
+              default: together
+              title: UptimeTermsTargets
           required:
           - target_percent
           - close_after_hours
@@ -7741,6 +7810,12 @@ components:
           - period
           default: period
           title: UptimeTermsShareOf
+        targets:
+          enum:
+          - together
+          - worst
+          default: together
+          title: UptimeTermsTargets
       required:
       - target_percent
       - close_after_hours
@@ -7844,6 +7919,41 @@ components:
       - maintenance
       - credit
       additionalProperties: false
+    UsageCharged:
+      title: UsageCharged
+      description: The whole usage fee of a subscription for a calendar `month`, such as "2027-01", in the subscription's
+        currency. Of several events for one month, the event with the latest `at` applies.
+      type: object
+      properties:
+        type:
+          const: UsageCharged
+          type: string
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        month:
+          type: string
+          pattern: ^[0-9]{4}-(0[1-9]|1[0-2])$(?!\n)
+        amount:
+          type: string
+          pattern: ^-?\d+\.\d{2}$
+          description: money, two decimals
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+      required:
+      - type
+      - account
+      - subscription
+      - month
+      - amount
+      - at
     Week:
       title: Week
       type: object

@@ -102,6 +102,7 @@ from garant.events.subscriptions import (
     SubscriptionEvent as SubscriptionEvent,
     SubscriptionStarted as SubscriptionStarted,
     SubscriptionStartedV2 as SubscriptionStartedV2,
+    UsageCharged as UsageCharged,
     start_event_type as start_event_type,
 )
 from garant.events.terms import (

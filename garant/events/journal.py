@@ -22,7 +22,7 @@ from garant.events.probe import (
     TargetsObserved,
     TargetStateChanged,
 )
-from garant.events.subscriptions import SubscriptionEvent
+from garant.events.subscriptions import SubscriptionEvent, UsageCharged
 from garant.events.terms import AnyTermsPublished
 from garant.events.tickets import TicketEvent
 from garant.time import Instant
@@ -47,7 +47,15 @@ TargetEvent = (
     | DowntimeExcluded
     | ExclusionWithdrawn
 )
-Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | AnyTermsPublished | ClockAdvanced
+Event = (
+    ProbeEvent
+    | TargetEvent
+    | SubscriptionEvent
+    | UsageCharged
+    | TicketEvent
+    | AnyTermsPublished
+    | ClockAdvanced
+)
 """Any event that the journal can hold. The events that the SLA service emits have the type `EmittedEvent`
 instead."""
 

@@ -1,4 +1,4 @@
-"""The events that billing publishes when a subscription starts, changes or is cancelled."""
+"""The events that billing publishes when a subscription starts, changes, is cancelled or has usage."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from msgspec.structs import force_setattr
 from garant.choices import V2_TERMS
 from garant.events.fields import Currency, Deployment, Id, Term, check_year
 from garant.money import Amount, format_amount
+from garant.time import Instant
 
 MAX_TARGETS = 1_000
 """The maximum number of targets in one subscription."""
@@ -109,4 +110,27 @@ class SubscriptionCancelled(Struct, frozen=True, tag=True, tag_field="type"):
             check_year(self.ends_on)
 
 
+class UsageCharged(Struct, frozen=True, tag=True, tag_field="type"):
+    """The whole usage fee of a subscription for a calendar `month`, such as "2027-01", in the subscription's
+    currency. Of several events for one month, the event with the latest `at` applies."""
+
+    account: Id
+    subscription: Id
+    month: Annotated[str, Meta(pattern=r"^[0-9]{4}-(0[1-9]|1[0-2])$(?!\n)")]
+    amount: Amount
+    at: Instant
+
+    def __post_init__(self) -> None:
+        check_year(self.first_day)
+        if not 0 <= self.amount < MAX_PRICE:
+            raise ValueError(
+                f"a usage fee is at least 0 and less than {format_amount(MAX_PRICE)}; correct it"
+            )
+
+    @property
+    def first_day(self) -> date:
+        return date.fromisoformat(f"{self.month}-01")
+
+
+# `UsageCharged` is no member, because released programs rely on these four being all.
 SubscriptionEvent = SubscriptionStarted | SubscriptionStartedV2 | SubscriptionChanged | SubscriptionCancelled

@@ -18,7 +18,7 @@ from garant.decoding import decoded_in_threads
 from garant.terms import Since, Terms
 from garant.unicode14 import escape_unprintable
 
-LATEST_FORM = 4
+LATEST_FORM = 5
 """The current schema version of the terms. It equals the highest `Since` number in `garant.terms`."""
 
 

@@ -169,6 +169,13 @@ class Consequences(Figures):
     )
 
 
+class ClaimDeadline(Figures):
+    """Until when the customer can claim the credit for an uptime period, even before it is granted."""
+
+    period: str
+    until: date | None = Field(description="The last date for the claim, or null if there is no limit")
+
+
 class SubscriptionMonth(Figures):
     subscription: str
     plan: str | None
@@ -222,6 +229,21 @@ class SubscriptionMonth(Figures):
     )
     exclusions: list[ExcludedTime] = Field(default=[], description="From the start of the uptime period on")
     exclusion_cost: ExclusionCost | None = None
+    by_target: dict[str, Uptime] = Field(
+        default={},
+        description="Each target's uptime in the promised period, up to the end of this month. Empty unless "
+        "the terms judge several targets separately",
+    )
+    deciding_target: str | None = Field(
+        default=None,
+        description="The target in `by_target` whose figures the period takes. Until the period closes, it "
+        "is the target with the lowest uptime",
+    )
+    claim: ClaimDeadline | None = Field(
+        default=None,
+        description="Null unless credits must be claimed, and the period has earned one or is still open "
+        "and has downtime",
+    )
 
     @property
     def length(self) -> PeriodLength:

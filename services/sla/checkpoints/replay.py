@@ -262,7 +262,7 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
             return event
         case events.DowntimeCorrected() | events.RequestsCounted():
             return event  # a batch needs its events of all targets to be complete
-        case events.SubscriptionStarted() | events.SubscriptionChanged() | events.SubscriptionCancelled():
+        case _ if isinstance(event, events.SubscriptionEvent | events.UsageCharged):
             return event if event.subscription == subscription else _ONLY_TIME
         case events.WorkLogged() | events.WorkCorrected():
             return _ONLY_TIME

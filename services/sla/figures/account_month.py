@@ -15,40 +15,32 @@ from garant.client.status.account_month import (
     Outage,
     Quota,
     SubscriptionMonth,
-    Uptime,
     Work,
 )
 from garant.client.status.late_facts import for_customer
 from garant.errors import NotFound
-from garant.events import QuarterFigures, State
-from garant.terms import UptimeTerms
+from garant.events import State
 from services.sla.figures.consequences import termination_right, zero_credits
 from services.sla.figures.excluded_downtime import compute_cost, find_excluded, find_measured_outages
+from services.sla.figures.month_uptime import MonthUptimes, claim_deadline, measure_targets, month_uptimes
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
 from services.sla.figures.target_states import present_states
 from services.sla.figures.ticket_journal import TicketJournal
-from services.sla.projections.engine.findings import count_outages, findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
-    EXCUSED_STATES,
-    Availability,
-    Span,
     SubscriptionView,
-    availability_between,
     month_bounds,
     target_periods,
 )
 from services.sla.projections.measures.credit_amounts import DownSpan, clip, total_ms
-from services.sla.projections.measures.periods import has_window, idle_time, month_name, period_bounds
-from services.sla.projections.measures.subscriptions import MonthFigures, SubscriptionHistory
+from services.sla.projections.measures.periods import has_window, month_name, period_bounds
+from services.sla.projections.measures.subscriptions import SubscriptionHistory
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.quota import count_work
-from services.sla.projections.promises.uptime import closes_at, figures_between
+from services.sla.projections.promises.uptime import closes_at
 from shared import calendar
-from shared.terms.rules import excluded_is_up, measured_time
 
 _STATED: dict[TimelineState, State] = {
     TimelineState.UP: "up",
@@ -136,33 +128,20 @@ def subscription_month(
     view = SubscriptionView(subscription, timelines, history.terms.as_promised())
     start, end = month_bounds(view, month)
     start, end = max(start, view.window_start), min(end, view.window_end)
-    _, since, findings = findings_since(view, start, now)
-    spans = availability_between(view, since, now)
-    outages = find_outages(spans, now >= view.window_end)
-    if not closed:  # the projection counts an outage only once it has ended, or its month has
-        findings = count_outages(view, spans, [each.down_spans for each in outages])
-    counted = {each[0][0]: total_ms(clip(each, start, end)) for each in findings.outages}
     version = view.terms_of(month)
     promise = version.terms.uptime if has_window(view, month) else None
-    uptime, longer = None, dict[str, Uptime]()
-    if promise is not None:
-        # The days after the service count as up only once the figures have come that far.
-        is_over = (closed and closed.figures.longer) or min(now, end) >= view.window_end
-        so_far = view if is_over else replace(view, subscription=replace(subscription, ends_on=None))
-        month_idle_ms, period_idle_ms = idle_time(so_far, month, promise)
-        judged = closed.figures if closed else None
-        uptime = _uptime(month_name(month), findings.spans, (start, end), month_idle_ms, promise, judged)
-        if (period := view.period(month)).length != "month":
-            bounds, verdict = (period_bounds(view, month)[0], end), judged.longer if judged else None
-            longer[period.length] = _uptime(
-                period.name, findings.spans, bounds, period_idle_ms, promise, verdict
-            )
-    measured = find_measured_outages(spans, now >= view.window_end)
-    listed = [
-        _outage(view, each.down_spans, not each.ended, counted, excluded_ms)
-        for each, excluded_ms in measured
-        if clip(each.down_spans, start, end)
-    ]
+    judged = measure_targets(view, month, now, is_closed=closed is not None)
+    uptimes = month_uptimes(view, judged, month, promise, now) if promise else MonthUptimes()
+    measured, listed = [], []
+    for own, spans, findings in judged.values():
+        counted = {each[0][0]: total_ms(clip(each, start, end)) for each in findings.outages}
+        measured += (outages := find_measured_outages(spans, now >= view.window_end))
+        listed += [
+            _outage(own, each.down_spans, not each.ended, counted, excluded_ms)
+            for each, excluded_ms in outages
+            if clip(each.down_spans, start, end)
+        ]
+    listed.sort(key=lambda each: each.starts_at)
     # An outage that crosses the period's start or end earns its credit as a whole.
     bounds = period_bounds(view, month)
     touching = [span for each, _ in measured if clip(each.down_spans, *bounds) for span in each.down_spans]
@@ -182,9 +161,8 @@ def subscription_month(
         states=present_states(view, start, end, now),
         revision=closed.revision if closed else 0,
         closes_at=None if closed or promise is None else closes_at(view, month),
-        uptime=uptime,
-        quarter=longer.get("quarter"),
-        year=longer.get("year"),
+        **asdict(uptimes),
+        claim=claim_deadline(history, view, month, now) if promise else None,
         outages=listed,
         corrections=corrections,
         notable_corrections=list(_notable_corrections(view, corrections, listed, start, end)),
@@ -199,33 +177,6 @@ def subscription_month(
         zero_credits=zero_credits(SubscriptionView(subscription, history.targets, history.terms), month),
         exclusions=sorted(exclusions, key=lambda each: each.starts_at),
         exclusion_cost=compute_cost(view, month, first, last, now) if has_cost else None,
-    )
-
-
-def _uptime(
-    period: str,
-    spans: list[Span],
-    bounds: tuple[int, int],
-    idle_ms: int,
-    promise: UptimeTerms,
-    closed: MonthFigures | QuarterFigures | None,
-) -> Uptime:
-    """The figures with which a period was `closed`, or else those of `spans` within `bounds`."""
-    figures = closed or QuarterFigures(*figures_between(spans, *bounds, promise, idle_ms))
-    failing = [(begins, ends) for begins, ends, state in spans if state is Availability.FAILING]
-    return Uptime(
-        period=period,
-        window_ms=figures.window_ms,
-        excluded_ms=figures.excluded_ms,
-        unmeasured_ms=figures.unmeasured_ms,
-        measured_ms=measured_time(figures, excluded_is_up(promise)),
-        down_ms=figures.down_ms,
-        uptime_percent=figures.uptime_percent,
-        target_percent=str(promise.target_percent),
-        met=figures.met if closed else None,
-        failed_requests_ms=total_ms(clip(failing, *bounds)),
-        out_of_service_ms=idle_ms if figures.window_ms else 0,
-        exclusions_ms=total_ms(clip((span[:2] for span in spans if span[2] in EXCUSED_STATES), *bounds)),
     )
 
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from garant.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
 from garant.money import Amount
 from services.sla.projections.engine.findings import Findings, review_since
+from services.sla.projections.engine.verdicts import judge_month
 from services.sla.projections.measures.availability import SubscriptionView, TermsUse, month_bounds
 from services.sla.projections.measures.credit_amounts import CreditAmount, no_credit
 from services.sla.projections.measures.credit_keys import (
@@ -75,6 +76,8 @@ def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
 def on_change(view: SubscriptionView, day: date, now: int) -> list[MonthClosed | Credit]:
     """Updates months and credits at `now` (ms), after the subscription or the terms changed from `day` on."""
     subscription = view.subscription
+    if subscription.usage:  # a new end date changes the rate of every day of its month
+        day = calendar.month_of(day)
     if view.uses.caps and day > subscription.starts_on:  # a cap can be a share of a whole billing period
         day = calendar.term_of(day, subscription.starts_on, subscription.term_months)[0]
     since = calendar.day_start(day, view.zone)
@@ -100,6 +103,8 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
     uses = view.cache.get(TermsUse) or view.uses
     for month, figures, shortfall in review.months:
         closed = subscription.months[month]
+        if uses.worst_target or uses.claims_from_outage:
+            _, figures, shortfall = judge_month(view, month, now, review.start)
         if uses.termination and right_to_terminate(view, month, figures):
             figures = replace(figures, may_terminate=True)
         if figures != closed.figures:
@@ -186,15 +191,20 @@ def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: Cr
     """Stores `amount` as the credit's new total, and returns the event with the difference.
 
     Returns None if the total is unchanged. The exception is a granted credit whose rules for claiming or
-    forfeiting have changed: it gets a revision with a difference of 0, so that billing receives the new
-    rules.
+    forfeiting have changed, or whose deadline has moved later: it gets a revision with a difference of 0, so
+    that billing receives the new rules.
     """
     granted = granted_like(subscription, key)
     before = granted.get(key.entry)
     difference = amount.total - (before.total if before else 0)
-    conditions = amount.rules.claim, amount.rules.at_end == "forfeited"
+    claim, until = amount.rules.claim, before.claim_until if before else ""
+    # Under a plain `within_days`, stored histories have no revision for a later deadline, and must get none.
+    if claim and (claim.within_months is not None or claim.runs_from == "outage"):
+        until = max(until, amount.calculation["claim"]["until"])
+        amount = replace(amount, calculation=amount.calculation | {"claim": {"until": until}})
+    conditions = claim, amount.rules.at_end == "forfeited", until
     if difference == 0 and not (
-        before and before.total and conditions != (before.claim, before.is_forfeited)
+        before and before.total and conditions != (before.claim, before.is_forfeited, before.claim_until)
     ):
         return None
     revision = before.revision + 1 if before else 1

@@ -97,6 +97,7 @@ class SlaProjection:
             events.SubscriptionStartedV2: self._subscription_started,
             events.SubscriptionChanged: self._subscription_changed,
             events.SubscriptionCancelled: self._subscription_cancelled,
+            events.UsageCharged: self._usage_charged,
             events.TermsPublished: self._terms_published,
             events.TermsPublishedV2: self._terms_published,
             events.TermsPublishedV3: self._terms_published,
@@ -361,6 +362,11 @@ class SlaProjection:
             return ()  # a cancellation was withdrawn twice
         subscription.ends_on = event.ends_on
         return self._update_subscription(subscription, min(ends))
+
+    def _usage_charged(self, event: events.UsageCharged) -> Sequence[EmittedEvent]:
+        subscription = self._subscription(event.account, event.subscription)
+        subscriptions.charge_usage(subscription, event)
+        return self._update_subscription(subscription, event.first_day)
 
     def _subscription(self, account: str, name: str) -> SubscriptionHistory:
         subscription = self.history.subscriptions.get(name)

@@ -111,6 +111,8 @@ class TermsUse(Struct, frozen=True):
     caps: bool = False
     longer_periods: tuple[PeriodLength, ...] = ()
     """The periods longer than a month ("year", "quarter") for which any terms promise an uptime."""
+    worst_target: bool = False
+    claims_from_outage: bool = False
 
     @property
     def longest_period(self) -> PeriodLength:
@@ -251,6 +253,10 @@ def _find_uses(versions: TermsVersions) -> TermsUse:
         requests=any(uptime.measure == "requests" for uptime in promises),
         termination=any(uptime.termination for uptime in promises),
         caps=any(terms.credits.caps for terms in plans),
+        worst_target=any(uptime.targets == "worst" for uptime in promises),
+        claims_from_outage=any(
+            one.credits.claim and one.credits.claim.runs_from == "outage" for one in plans
+        ),
     )
 
 

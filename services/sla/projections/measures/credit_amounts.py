@@ -6,7 +6,7 @@ Amounts are exact fractions until `credit_amount` rounds the total.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import date, timedelta
+from datetime import date
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any
@@ -18,7 +18,8 @@ from garant.terms import BUILT_IN, CreditTerms, Exact
 from garant.time import DAY
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.spans import by_date
-from services.sla.projections.measures.subscriptions import daily_rate, term_days
+from services.sla.projections.measures.subscriptions import daily_rate, days_in_service, term_days
+from services.sla.projections.measures.timeline import NEVER
 from shared import calendar
 from shared.terms.versions import TermsVersion
 
@@ -43,6 +44,13 @@ def total_ms(spans: Iterable[DownSpan]) -> int:
 def clip(spans: Iterable[DownSpan], start: int, end: int) -> list[DownSpan]:
     """The parts of `spans` inside [start, end)."""
     return [(max(a, start), min(b, end)) for a, b in spans if a < end and b > start]
+
+
+def subtract(spans: list[DownSpan], others: list[DownSpan]) -> list[DownSpan]:
+    """The parts of `spans` outside all `others`."""
+    for start, end in others:
+        spans = clip(spans, -NEVER, start) + clip(spans, end, NEVER)
+    return spans
 
 
 def by_started_day(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:
@@ -122,8 +130,8 @@ def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
     rules = version.terms.credits
     conditions: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
     if rules.claim is not None:
-        days = rules.claim.within_days
-        conditions["claim"] = {"until": None if days is None else str(last_day + timedelta(days=days))}
+        until = rules.claim.deadline(last_day)
+        conditions["claim"] = {"until": None if until is None else str(until)}
     if rules.at_end != "owed":
         conditions["at_end"] = rules.at_end
     return conditions
@@ -131,9 +139,18 @@ def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
     """Returns the inputs of the daily rate of `day`, for a credit's `calculation`: the price, and the number
-    of days in the billing period."""
-    price = view.subscription.prices.on(day)
-    return {"date": day, "price": format_amount(price), "term_days": term_days(view.subscription, day)}
+    of days in the billing period. A month with usage adds its amount and its number of days in service."""
+    subscription = view.subscription
+    price = subscription.prices.on(day)
+    line = {"date": day, "price": format_amount(price), "term_days": term_days(subscription, day)}
+    if (
+        subscription.usage
+        and (usage := subscription.usage.get(month := calendar.month_of(day)))
+        and usage.amount
+    ):
+        days = days_in_service(subscription, month, calendar.next_month(month))
+        line |= {"usage": format_amount(usage.amount), "usage_days": days}
+    return line
 
 
 def credit_amount(

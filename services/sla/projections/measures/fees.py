@@ -18,7 +18,7 @@ from garant.terms import FeeBasis, Share
 from garant.time import MINUTE
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import by_hours
-from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, usage_between
 from shared import calendar
 
 
@@ -55,7 +55,8 @@ def fee_basis(subscription: SubscriptionHistory, basis: FeeBasis) -> FeeBasis:
 def fee_parts(
     subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis
 ) -> Iterator[FeePart]:
-    """Splits the days in service within [first, end) into runs of days that have the same rate."""
+    """Splits the days in service within [first, end) into runs of days that have the same rate. The runs
+    hold the fixed price only, without usage."""
     day, end = max(first, subscription.starts_on), min(end, subscription.ends_on or end)
     while day < end:
         if fee_basis(subscription, basis) == "days":
@@ -72,8 +73,9 @@ def fee_parts(
 
 
 def fee_between(subscription: SubscriptionHistory, first: date, end: date, basis: FeeBasis) -> Fraction:
-    """Returns the unrounded fee for the days in service within [first, end), in hundredths."""
-    return sum((part.exact for part in fee_parts(subscription, first, end, basis)), Fraction(0))
+    """Returns the unrounded fee for the days in service within [first, end), with usage, in hundredths."""
+    parts = fee_parts(subscription, first, end, basis)
+    return sum((part.exact for part in parts), usage_between(subscription, first, end))
 
 
 def by_share(
@@ -96,11 +98,14 @@ def by_share(
         return by_hours(view, days, share.hours_of_fee)
     fee, basis = fee_between(view.subscription, *period, basis), fee_basis(view.subscription, basis)
     fields = {"percent_of_fee": str(share.percent_of_fee), "fee": format_exact(fee)}
+    usage = usage_between(view.subscription, *period) if view.subscription.usage else 0
     if is_monthly:  # a part of a month counts as that part, or a few days more would lower the credit
         parts = fee_parts(view.subscription, *period, "price")
         months = max(sum(Fraction(part.days, part.of_days) for part in parts), 1)
-        fee = Fraction(fee, months)
+        fee, usage = Fraction(fee, months), Fraction(usage, months)
         fields |= {"fee": format_exact(fee), "mean_of_months": str(months)}
+    if usage:
+        fields["usage"] = format_exact(Fraction(usage))
     percent = Fraction(share.percent_of_fee or 0) * len(days)
     exact = fee * percent / 100
     return exact, fields if basis == "days" else fields | {"fee_basis": basis}

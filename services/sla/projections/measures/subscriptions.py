@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import sys
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 
 from msgspec import Struct
 
 from garant.choices import TERM_MONTHS
-from garant.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
+from garant.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted, UsageCharged
 from garant.events.sla import EndOfPeriod
 from garant.money import Amount
 from garant.terms import Claim
@@ -47,6 +47,15 @@ class GrantedCredit(Struct, omit_defaults=True, gc=False):
     total: Amount
     claim: Claim | None = None
     is_forfeited: bool = False
+    claim_until: str = ""
+    """The latest deadline that was published, if the claim has `within_months` or `from: outage`."""
+
+
+class Usage(Struct, frozen=True, array_like=True, gc=False):
+    """A month's usage fee, as it was stated at `at` (ms)."""
+
+    at: int
+    amount: Amount
 
 
 class LateTicket(Struct, frozen=True, array_like=True, gc=False):
@@ -113,6 +122,8 @@ class SubscriptionHistory(Struct, gc=False):
     """The credits for late responses, by ticket id; None until the first is granted."""
     year_credits: dict[date, GrantedCredit] | None = None
     """The credits for yearly uptime, by the year's first day; None until the first is granted."""
+    usage: dict[date, Usage] | None = None
+    """The usage fees, by the month's first day; None until the first is charged."""
 
     def plan_on(self, day: date) -> str | None:
         """The name of the subscription's plan on `day`, even if the terms lack that plan; None for no
@@ -146,6 +157,13 @@ def change_subscription(subscription: SubscriptionHistory, event: SubscriptionCh
     subscription.plans = change_plan(subscription.plans, subscription.starts_on, event)
 
 
+def charge_usage(subscription: SubscriptionHistory, event: UsageCharged) -> None:
+    """Stores the month's usage fee, unless an amount with a later `at` is known."""
+    usage = subscription.usage or {}
+    if event.first_day not in usage or usage[event.first_day].at <= event.at:
+        subscription.usage = usage | {event.first_day: Usage(int(event.at), event.amount)}
+
+
 def _intern_names(targets: tuple[str, ...]) -> tuple[str, ...]:
     """Returns the target names without duplicates, interned to save memory."""
     return tuple(sys.intern(target) for target in dict.fromkeys(targets))
@@ -170,9 +188,30 @@ def term_days(subscription: SubscriptionHistory, day: date) -> int:
 def daily_rate(subscription: SubscriptionHistory, day: date, times: int = 1) -> Fraction:
     """Returns the unrounded daily rate of `day` in hundredths, multiplied by `times`.
 
-    The daily rate is the price on that day, divided by the number of days in its billing period.
+    The daily rate is the price on that day, divided by the number of days in its billing period, plus the
+    day's share of the month's usage fee.
     """
-    return Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
+    rate = Fraction(subscription.prices.on(day) * times, term_days(subscription, day))
+    return rate + usage_between(subscription, day, day + timedelta(1)) * times if subscription.usage else rate
+
+
+def days_in_service(subscription: SubscriptionHistory, first: date, end: date) -> int:
+    """The number of dates in [first, end) that lie in the service window."""
+    return max((min(end, subscription.ends_on or end) - max(first, subscription.starts_on)).days, 0)
+
+
+def usage_between(subscription: SubscriptionHistory, first: date, end: date) -> Fraction:
+    """Returns the unrounded usage fee for the dates in [first, end), in hundredths.
+
+    A month's amount is spread evenly over the month's days in service.
+    """
+    total, month = Fraction(0), calendar.month_of(first)
+    while subscription.usage and month < end:
+        usage, following = subscription.usage.get(month), calendar.next_month(month)
+        if usage and (days := days_in_service(subscription, max(first, month), min(end, following))):
+            total += Fraction(usage.amount * days, days_in_service(subscription, month, following))
+        month = following
+    return total
 
 
 def all_targets(subscription: SubscriptionHistory) -> set[str]:

@@ -35,6 +35,7 @@ from services.sla.projections.measures.credit_amounts import (
     credit_conditions,
     downtime_by_date,
     rate_line,
+    subtract,
     total_ms,
 )
 from services.sla.projections.measures.fees import by_share, for_each_block
@@ -128,6 +129,8 @@ class Shortfall(Struct, frozen=True):
     counted: list[DownSpan]
     calculation: dict[str, Any]
     """The fields of the credit's `calculation` that do not depend on the price."""
+    claim_from: date | None = None
+    """The date from which the time for a claim runs, if that is not the period's last date."""
 
 
 def uptime_credit(
@@ -166,18 +169,20 @@ def month_shortfall(
         return None
     start, end = period_bounds(view, month)
     down_spans = clip([(a, b) for a, b, state in spans if state in DOWN_STATES], start, end)
-    in_long_outages = {span for outage in long_outages for span in clip(outage, start, end)}
+    in_long_outages = [span for outage in long_outages for span in clip(outage, start, end)]
+    counted = subtract(down_spans, in_long_outages)
+    in_long_outages_ms = total_ms(down_spans) - total_ms(counted)
     if isinstance(rule, PerDay):
         long_enough = [each for each in outages if total_ms(each) > rule.longer_than_minutes * MINUTE]
         down_spans = [span for outage in long_enough for span in clip(outage, start, end)]
-    counted = [span for span in down_spans if span not in in_long_outages]
+        counted = subtract(down_spans, in_long_outages)
     if judged.met and not counted:
         return None
     calculation: dict[str, Any] = {
         "rule": rule.__struct_config__.tag,
         "measured_ms": measured_time(judged, excluded_is_up(uptime)),
         "down_ms": judged.down_ms,
-        "in_longer_cuts_ms": total_ms(in_long_outages),
+        "in_longer_cuts_ms": in_long_outages_ms,
         "counted_ms": total_ms(counted),
         "uptime_percent": judged.uptime_percent,
         "target_percent": str(uptime.target_percent),
@@ -194,8 +199,7 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
     version, calculation = view.terms_of(month), shortfall.calculation
     assert version.terms.uptime is not None  # noqa: S101 - or there would be no shortfall
     rule, counted_ms = version.terms.uptime.credit, calculation["counted_ms"]
-    first, end_on = period_of(view, month)
-    first_day = view.first_day(first)
+    first_day = view.first_day(view.period(month).first)
     if isinstance(rule, Exact):
         exact, rates = by_exact_rule(view, shortfall.counted, rule)
     elif isinstance(rule, Tiers):
@@ -214,12 +218,19 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         count = started_days(counted_ms)
         exact = daily_rate(view.subscription, first_day, count)
         rates = {"days": [rate_line(view, first_day)] * count}
-    if version.terms.uptime.period == "year":  # also for a month, the SLA page gives until the year's end
-        end_on = calendar.period_containing(month, "year").end
-    conditions = credit_conditions(version, end_on - _DAY)
+    conditions = credit_conditions(
+        version, shortfall.claim_from or last_date_of_period(view, month, version.terms.uptime)
+    )
     return credit_amount(
         exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits
     )
+
+
+def last_date_of_period(view: SubscriptionView, month: date, uptime: UptimeTerms) -> date:
+    """The date from which the time to claim the credit of the period that contains `month` normally runs."""
+    if uptime.period == "year":  # also for a month, the SLA page gives until the year's end
+        return calendar.period_containing(month, "year").end - _DAY
+    return period_of(view, month)[1] - _DAY
 
 
 def _by_tier(

@@ -1,0 +1,92 @@
+"""Judges a month under the two rules that look beyond the subscription's combined availability:
+`uptime.targets: worst` and `claim: {from: outage}`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import date
+
+from msgspec.structs import replace
+
+from services.sla.projections.engine.findings import Findings, findings_since
+from services.sla.projections.measures.availability import SubscriptionView, month_bounds
+from services.sla.projections.measures.periods import ends_period, has_window
+from services.sla.projections.promises.claims import end_of_removed_downtime, ends_of_counted_downtime
+from services.sla.projections.promises.uptime import month_shortfall
+from services.sla.projections.promises.worst_target import Verdict, choose_worst, rank, target_views
+from shared import calendar
+
+
+def judge_month(view: SubscriptionView, month: date, now: int, since: int | None = None) -> Verdict:
+    """Returns the figures of a closed month at `now` (ms), the shortfall of the period that ends with the
+    month, and the target that decides. The result is right under all terms.
+
+    A caller that judges several months saves time by passing the start of the first (ms) as `since`.
+    """
+    key = "verdicts", view.coverage, month, now, next(reversed(view.subscription.months), None)
+    if (verdicts := view.cache.get(key)) is None:
+        view.cache[key] = verdicts = _verdicts(view, month, since or month_bounds(view, month)[0], now)
+    return choose_worst(view, month, verdicts)
+
+
+def _verdicts(view: SubscriptionView, month: date, since: int, now: int) -> list[Verdict]:
+    """Returns each verdict that the month can get. Which of them applies depends on the prices."""
+    views = target_views(view, month) if has_window(view, month) else {}
+    if views:
+        verdicts = _judge_targets(view, views, month, since, now)
+    else:
+        verdicts = [Verdict(None, *findings_since(view, since, now)[2].of_month(view, month))]
+    claim = view.terms_of(month).terms.credits.claim
+    if claim is None or claim.runs_from != "outage" or not any(one.shortfall for one in verdicts):
+        return verdicts
+    judged = [
+        (own, findings_since(own, since, now)[2], one.shortfall is not None)
+        for own, one in zip(views.values() or [view], verdicts, strict=True)
+    ]
+    day = last_outage_date(judged, month, now)
+    return [
+        one._replace(shortfall=one.shortfall and replace(one.shortfall, claim_from=day)) for one in verdicts
+    ]
+
+
+def _judge_targets(
+    view: SubscriptionView, views: dict[str, SubscriptionView], month: date, since: int, now: int
+) -> list[Verdict]:
+    period, uptime = view.period(month), view.terms_of(month).terms.uptime
+    findings = {name: findings_since(own, since, now)[2] for name, own in views.items()}
+    monthly = {
+        name: findings[name].of_month(own, month)[0] for name, own in views.items() if has_window(own, month)
+    }
+    lowest = min(monthly, key=lambda name: rank(0, monthly[name], uptime))
+    if not ends_period(view, month):
+        return [Verdict(lowest, replace(monthly[lowest], quarter=None, year=None), None)]
+    # An outage that began under other terms can have a credit of its own, and must not be paid twice.
+    long_outages, verdicts = findings_since(view, since, now)[2].long_outages, []
+    for name, own in views.items():
+        its = findings[name]
+        figures, _ = its.of_month(own, next(one for one in period.months[::-1] if has_window(own, one)))
+        if figures.longer:
+            figures = replace(monthly[lowest], quarter=figures.quarter, year=figures.year)
+        if shortfall := month_shortfall(view, month, figures, its.spans, long_outages, its.outages):
+            shortfall.calculation["target"] = name
+        verdicts.append(Verdict(name, figures, shortfall))
+    return verdicts
+
+
+def last_outage_date(
+    judged: Iterable[tuple[SubscriptionView, Findings, bool]], month: date, now: int
+) -> date | None:
+    """Returns the local date from which a claim for the period that contains `month` runs under
+    `from: outage`, or None if no outage counts.
+
+    `judged` has the subscription or each of its `target_views`, with its findings and whether it has a
+    shortfall. Every target with a shortfall counts, because a correction can change which of them decides.
+    """
+    days = []
+    for view, findings, has_shortfall in judged:
+        removed = end_of_removed_downtime(view, month, now)
+        if has_shortfall or removed:
+            ends = ends_of_counted_downtime(view, month, findings.spans, findings.outages, findings.ends)
+            if last := max([removed or 0, *ends]):
+                days.append(calendar.local_date(last, view.zone))
+    return max(days, default=None)
