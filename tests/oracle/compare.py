@@ -12,6 +12,7 @@ from tests.oracle.random_plan_histories import plan_history, plan_support_histor
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 
 Event = dict[str, Any]
 
@@ -23,7 +24,9 @@ def comparable(event: Event) -> Event:
     kept = {**{name: value for name, value in event.items() if name not in left_out}, "journal": position}
     calculation = event["calculation"] if event.get("total", "0.00") != "0.00" else {}
     conditions = {
-        name: calculation[name] for name in ("plan", "claim", "at_end", "uncapped") if name in calculation
+        name: calculation[name]
+        for name in ("plan", "claim", "at_end", "uncapped", "target")
+        if name in calculation
     }
     return {**kept, "calculation": conditions} if conditions else kept
 
@@ -96,6 +99,11 @@ def compare_exclusion_history(seed: int) -> str | None:
 def compare_v4_history(seed: int) -> str | None:
     """How they differ on `v4_history(seed)`, with restarts or without, or None."""
     return difference(v4_history(seed), restarts=True)
+
+
+def compare_v5_history(seed: int) -> str | None:
+    """How they differ on `v5_history(seed)`, with restarts or without, or None."""
+    return difference(v5_history(seed), restarts=True)
 
 
 def difference(lines: list[dict[str, Any]], *, probed: bool = False, restarts: bool = False) -> str | None:

@@ -1,13 +1,15 @@
 """Months and credits of one subscription as a function of its history."""
 
 from dataclasses import dataclass
-from datetime import date, timedelta
+from datetime import date
 from fractions import Fraction
+from functools import cached_property
 from typing import Any
 
+from tests.oracle.claims import claim_deadline, with_all_downtime
 from tests.oracle.clock import DAY, HOUR, month_first, next_day, next_month, parse, show
 from tests.oracle.fees import daily_rate, fee_of, repeated, rounded, share
-from tests.oracle.history import History, starts_on, terms_of, window
+from tests.oracle.history import History, starts_on, targets_ever, terms_of, window
 from tests.oracle.periods import (
     Period,
     days_with_targets,
@@ -16,6 +18,7 @@ from tests.oracle.periods import (
     months_in_service,
     period_named,
     period_of,
+    targets_in,
 )
 from tests.oracle.support import ResponsePlan
 from tests.oracle.support_hours import MINUTE
@@ -39,25 +42,27 @@ class Credit:
     last_day: date  # of its period or outage
     at: int  # the instant to which it belongs under caps
     uncapped: int | None = None  # where a cap lowered it
+    target: str | None = None  # that earned it, where targets are judged apart
 
     def rules(self) -> tuple[Any, str]:
-        """Whether, and within how many days, it has to be claimed, and what becomes of it at the end."""
+        """Whether, and by when, it has to be claimed, and what becomes of it at the end."""
         rules = self.terms.body.get("credits", {})
-        return rules.get("claim"), rules.get("at_end", "owed")
+        return rules.get("claim") and {"from": "period", **rules["claim"]}, rules.get("at_end", "owed")
 
     def conditions(self) -> dict[str, Any]:
-        """What billing reads in the calculation: `plan`, `claim`, `at_end`, `uncapped`, where they apply."""
+        """`plan`, `claim`, `at_end`, `uncapped` and `target` of the calculation, where they apply."""
         rules, conditions = self.terms.body.get("credits", {}), dict[str, Any]()
         if self.terms.plan is not None:
             conditions["plan"] = self.terms.plan
         if rules.get("claim") is not None:
-            days = rules["claim"]["within_days"]
-            until = None if days is None else (self.last_day + timedelta(days=days)).isoformat()
-            conditions["claim"] = {"until": until}
+            until = claim_deadline(rules["claim"], self.last_day)
+            conditions["claim"] = {"until": until and until.isoformat()}
         if rules.get("at_end") == "forfeited":
             conditions["at_end"] = "forfeited"
         if self.uncapped:
             conditions["uncapped"] = money(self.uncapped)
+        if self.target:
+            conditions["target"] = self.target
         return conditions
 
 
@@ -80,16 +85,63 @@ class CountedOutage:
 
 
 class SubscriptionView:
-    """One subscription as seen at journal time `now` with the months in `closed` closed."""
+    """One subscription as seen at journal time `now` with the months in `closed` closed.
 
-    def __init__(self, history: History, subscription: str, now: int, end: int, closed: set[date]) -> None:
+    With `target`, it is seen as if it had no other target.
+    """
+
+    def __init__(
+        self,
+        history: History,
+        subscription: str,
+        now: int,
+        end: int,
+        closed: set[date],
+        target: str | None = None,
+    ) -> None:
         self.history, self.subscription, self.closed = history, subscription, sorted(closed)
-        self.stretches: list[Stretch] = subscription_stretches(history, subscription, now, end)
+        self.now, self.end, self.target = now, end, target
+        self.stretches: list[Stretch] = subscription_stretches(history, subscription, now, end, target)
         ends = window(history, subscription)[1]
         outages = map(self._counted, find_outages(self.stretches, ends is not None and ends <= now))
         self.outages = [outage for outage in outages if outage is not None]
         self.figures: dict[Period, dict[str, Any]] = {}
         self.failing = [(one.start, one.end) for one in self.stretches if one.state == "failing"]
+        self.credited = [part for one in self.outages if one.has_own_credit() for part in one.parts]
+        self._of_target: dict[str, SubscriptionView] = {}
+
+    def judged_views(self, period: Period, terms: Terms) -> list["SubscriptionView"]:
+        """A view for each target, by name, where the period judges them apart; otherwise only this view."""
+        if (terms.body["uptime"] or {}).get("targets") != "worst":
+            return [self]
+        targets = targets_in(self.history, self.subscription, period)
+        if not targets or len(targets_ever(self.history, self.subscription)) < 2:
+            return [self]
+        for target in set(targets) - self._of_target.keys():
+            view = SubscriptionView(
+                self.history, self.subscription, self.now, self.end, {*self.closed}, target
+            )
+            view.credited, self._of_target[target] = self.credited, view
+        return [self._of_target[target] for target in targets]
+
+    def deciding_view(self, period: Period, terms: Terms) -> "SubscriptionView":
+        """The view with the highest credit, and among equals the one with the lowest uptime."""
+        if (views := self.judged_views(period, terms)) == [self]:
+            return self
+        minimum = Fraction(terms.body.get("credits", {}).get("minimum", 0)) * 100
+        paid = {view: total for view in views if (total := view._earned(period, terms)) > minimum}
+        highest = [view for view in views if paid.get(view, 0) == max(paid.values(), default=0)]
+        winner = _lowest_uptime(highest, period, terms)
+        if paid:
+            cases = {
+                f"worst of a {period.kind}": True,
+                "worst by requests": bool(winner._inside(period, winner.failing)),
+                "worst among equal credits": len(highest) > 1,
+                "worst without the lowest uptime": winner is not _lowest_uptime(views, period, terms),
+                "worst beside a long outage": bool(self._inside(period, self.credited)),
+            }
+            self.history.reached.update(filter(cases.get, cases))
+        return winner
 
     def _counted(self, outage: Outage) -> CountedOutage | None:
         parts = list(outage.parts)
@@ -129,11 +181,14 @@ class SubscriptionView:
         """The fields of MonthClosed from `window_ms` on."""
         terms = month_terms(self.history, self.subscription, first)
         period = period_of(self.history, self.subscription, first)
-        figures = {**self._figures(Period(first, 1), terms), "terms": terms.version}
-        if period.months > 1:
-            figures["met"] = None
-            if self.is_judged_with(period, first):
-                figures[period.kind] = self._figures(period, terms)
+        if period.months == 1:
+            return {**self.deciding_view(period, terms)._figures(period, terms), "terms": terms.version}
+        month = Period(first, 1)
+        views = [one for one in self.judged_views(period, terms) if one._figures(month, terms)["window_ms"]]
+        lowest = _lowest_uptime(views or [self], month, terms)
+        figures = {**lowest._figures(month, terms), "met": None, "terms": terms.version}
+        if self.is_judged_with(period, first):
+            figures[period.kind] = self.deciding_view(period, terms)._figures(period, terms)
         return figures
 
     def is_judged_with(self, period: Period, first: date) -> bool:
@@ -198,17 +253,64 @@ class SubscriptionView:
         for first in self.closed:
             terms = month_terms(self.history, self.subscription, first)
             period = period_of(self.history, self.subscription, first)
-            met = self._figures(period, terms)["met"] if self.is_judged_with(period, first) else None
-            if met is False or (met and terms.body["uptime"]["credit"].get("even_if_met")):
-                total, last_day = rounded(self._uptime_credit(period, terms)), period.days()[-1]
-                if terms.body["uptime"].get("period") == "year":
-                    last_day = date(last_day.year, 12, 31)
+            if not self.is_judged_with(period, first):
+                continue
+            view = self.deciding_view(period, terms)
+            if total := view._earned(period, terms):
                 credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
-                    total, terms, last_day, self._last_instant(period)
+                    total,
+                    terms,
+                    self._claim_runs_from(period, terms),
+                    self._last_instant(period),
+                    target=view.target,
                 )
-                if met and total:
+                if view._figures(period, terms)["met"]:
                     self.history.reached.add("even if met")
         return credits
+
+    def _has_shortfall(self, period: Period, terms: Terms) -> bool:
+        met = self._figures(period, terms)["met"]
+        return met is False or bool(met and terms.body["uptime"]["credit"].get("even_if_met"))
+
+    def _earned(self, period: Period, terms: Terms) -> int:
+        return rounded(self._uptime_credit(period, terms)) if self._has_shortfall(period, terms) else 0
+
+    def _claim_runs_from(self, period: Period, terms: Terms) -> date:
+        last_day = period.days()[-1]
+        if terms.body["uptime"].get("period") == "year":
+            last_day = date(last_day.year, 12, 31)
+        if (terms.body.get("credits", {}).get("claim") or {}).get("from") != "outage":
+            return last_day
+        counted, lost = [], []
+        for view in self.judged_views(period, terms):
+            lost += (own := view._ends_of_lost_downtime(period))
+            if own or view._has_shortfall(period, terms):
+                counted += view._ends_of_downtime(period, terms)
+        if counted and max(counted + lost) > max(counted) + DAY:
+            self.history.reached.add("claim from lost downtime")
+        return max(map(self.history.local_date, counted + lost), default=last_day)
+
+    def _ends_of_downtime(self, period: Period, terms: Terms) -> list[int]:
+        """When each outage ended that counts for the credit, and the last instants with failed requests."""
+        longer_than = terms.body["uptime"]["credit"].get("longer_than_minutes", 0) * MINUTE
+        outages = [one for one in self.outages if _length(one.parts) > longer_than]
+        ends = [one.ended_at for one in outages if self._inside(period, one.parts)]
+        return ends + [end - 1 for _, end in self._inside(period, self.failing)]
+
+    def _ends_of_lost_downtime(self, period: Period) -> list[int]:
+        """The same for what corrections and exclusions have taken away, in whole or in part."""
+        down = [(one.start, one.end) for one in self.stretches if one.state in ("down", "failing")]
+        outages = [
+            self._inside(period, [*one.parts]) for one in find_outages(self._all_downtime, window_over=True)
+        ]
+        failing = [(one.start, one.end) for one in self._all_downtime if one.state == "failing"]
+        ends = [parts[-1][1] for parts in outages if _without(parts, down)]
+        return ends + [part[1] - 1 for part in self._inside(period, failing) if _without([part], down)]
+
+    @cached_property
+    def _all_downtime(self) -> list[Stretch]:
+        history = with_all_downtime(self.history)
+        return subscription_stretches(history, self.subscription, self.now, self.end, self.target)
 
     def _last_instant(self, period: Period) -> int:
         ends = window(self.history, self.subscription)[1]
@@ -228,15 +330,17 @@ class SubscriptionView:
         """Of a period that missed its promise, or whose rule pays all the same."""
         uptime = terms.body["uptime"]
         rule = uptime["credit"]
-        outages = [outage for outage in self.outages if not outage.has_own_credit()]
-        counted = self._inside(period, [part for outage in outages for part in outage.parts] + self.failing)
+        down = [part for outage in self.outages for part in outage.parts] + self.failing
+        counted = _without(self._inside(period, down), self.credited)
         first_rate = self._rate(first_day(self.history, self.subscription, period))
         if rule["rule"] == "exact":
             return self._to_the_millisecond(counted, rule)
         if rule["rule"] == "per-day":
-            longer = [one for one in outages if _length(one.parts) > rule["longer_than_minutes"] * MINUTE]
+            longer = [
+                one for one in self.outages if _length(one.parts) > rule["longer_than_minutes"] * MINUTE
+            ]
             parts = self._inside(period, [part for outage in longer for part in outage.parts])
-            days = {day for day, _ in self._by_date(parts)}
+            days = {day for day, _ in self._by_date(_without(parts, self.credited))}
             fee = self._fee(period, terms)
             return sum((share(rule, fee, self._rate(day)) for day in days), Fraction(0))
         if rule["rule"] == "tiers":
@@ -310,6 +414,26 @@ class SubscriptionView:
                 days.append(self.history.local_date(start + len(days) * DAY - passed))
             passed += end - start
         return days
+
+
+def _lowest_uptime(views: list[SubscriptionView], period: Period, terms: Terms) -> SubscriptionView:
+    """A view in which nothing was measured comes last. The order decides only between equal figures."""
+
+    def rank(view: SubscriptionView) -> tuple[Any, ...]:
+        uptime, figures = view.uptime(period, terms), view._figures(period, terms)
+        times = -figures["down_ms"], -figures["window_ms"], figures["unmeasured_ms"], figures["excluded_ms"]
+        return uptime is None, uptime, times
+
+    return min(views, key=rank)
+
+
+def _without(parts: Parts, others: Parts) -> Parts:
+    for since, until in others:
+        sides = [
+            side for start, end in parts for side in ((start, min(end, since)), (max(start, until), end))
+        ]
+        parts = [(start, end) for start, end in sides if start < end]
+    return parts
 
 
 def _length(parts: Parts) -> int:

@@ -3,7 +3,7 @@
 from datetime import date
 from fractions import Fraction
 
-from tests.oracle.clock import month_first, next_month, term_dates
+from tests.oracle.clock import dates, month_first, next_month, parse, term_dates
 from tests.oracle.history import MONTHS_BILLED, History, active, ends_on, in_force, starts_on
 from tests.oracle.terms import Body
 
@@ -15,7 +15,27 @@ def billing_period(history: History, subscription: str, day: date) -> tuple[date
 
 
 def daily_rate(history: History, subscription: str, day: date, basis: str = "days") -> Fraction:
-    """The fee of one date, on a basis of `credits.fee`."""
+    """The fee of one date, on a basis of `credits.fee`, with its usage."""
+    return _price_of_day(history, subscription, day, basis) + _usage_of_day(history, subscription, day)
+
+
+def _usage_of_day(history: History, subscription: str, day: date) -> Fraction:
+    charges = [one for one in history.usage.get(subscription, []) if one["month"] == day.isoformat()[:7]]
+    if not charges or not active(history, subscription, day):
+        return Fraction(0)
+    latest = max(reversed(charges), key=lambda one: parse(one["at"]))
+    month = dates(month_first(day), next_month(month_first(day)))
+    in_service = sum(active(history, subscription, one) for one in month)
+    cases = {
+        "usage out of order": latest is not charges[-1],
+        "usage of a partial month": in_service < len(month),
+        "usage without a price": not Fraction(in_force(history, subscription, "price", day)),
+    }
+    history.reached.update(filter(cases.get, cases))
+    return Fraction(latest["amount"]) / in_service
+
+
+def _price_of_day(history: History, subscription: str, day: date, basis: str) -> Fraction:
     price = Fraction(in_force(history, subscription, "price", day))
     months = MONTHS_BILLED[history.starts[subscription]["term"]]
     if basis == "price" or (basis == "twelfth" and months != 1):
@@ -29,6 +49,7 @@ def fee_of(history: History, subscription: str, days: list[date], basis: str) ->
     key = (
         subscription,
         len(history.changes.get(subscription, [])),
+        len(history.usage.get(subscription, [])),
         ends_on(history, subscription),
         basis,
         *days,

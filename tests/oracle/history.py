@@ -239,6 +239,15 @@ def in_force(history: History, subscription: str, name: str, day: date) -> Any:
     return value
 
 
+def targets_ever(history: History, subscription: str) -> set[str]:
+    """The targets that the subscription has on any date, also after its end."""
+    days = [date.fromisoformat(change["effective_on"]) for change in history.changes.get(subscription, [])]
+    first = starts_on(history, subscription)
+    return set().union(
+        *(in_force(history, subscription, "targets", max(day, first)) for day in (first, *days))
+    )
+
+
 def terms_of(history: History, subscription: str, day: date) -> Terms:
     """The terms of a local date, for the plan that the subscription has on it."""
     return history.terms_on(day).of_plan(in_force(history, subscription, "plan", day))

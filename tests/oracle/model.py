@@ -3,8 +3,8 @@
     emitted_events(lines) -> [{"type": "MonthClosed", ...}, ...]
 
 Takes the lines of a replay file as dicts. Leaves out what only the product can know: the `calculation` of a
-credit but for its `plan`, `claim`, `at_end` and `uncapped`, the `reason` of a rejection, and the `digest` of
-a journal position.
+credit but for its `plan`, `claim`, `at_end`, `uncapped` and `target`, the `reason` of a rejection, and the
+`digest` of a journal position.
 
 Where the published promise leaves something open or can be read in two ways, this model reads:
 
@@ -129,6 +129,14 @@ Years, blocks and times out of hours
 49. A month counts for the mean monthly fee by its share of days in service, with targets or without.
 50. An allowance out of hours also applies where the ordinary one is null. Support that has no hours at all is
     always out of hours.
+The worst target, usage and claims
+51. Targets are ranked by their rounded credit after the minimum and before the caps, then by exact uptime,
+    their other figures, and name. A month of a longer period has the figures of its lowest uptime.
+52. Outages earn their own credit on the timeline of all targets, and no target earns for that time again.
+53. Of two amounts of usage with the same `at`, the one recorded later applies.
+54. A claim `from: outage` runs from the end of the last outage with counted downtime in the period, of any
+    target that falls short. Downtime that a correction or an exclusion took from the period counts as well.
+55. Under a claim of form 5, a published deadline never moves back, and a later one causes a revision of 0.
 """
 
 from collections.abc import Iterable
@@ -138,6 +146,7 @@ from itertools import takewhile
 from typing import Any
 
 from tests.oracle.caps import apply_caps
+from tests.oracle.claims import is_of_fifth_form
 from tests.oracle.clock import DAY, parse, show
 from tests.oracle.credits import SubscriptionView, money
 from tests.oracle.history import TICKET_EVENTS, Event, History, active, is_valid, record_event, window
@@ -188,6 +197,7 @@ class Oracle:
         self.end = end  # an instant after everything in the history
         self.closed: dict[str, dict[date, list[Any]]] = {}  # subscription -> month -> [revision, figures]
         self.granted: dict[str, dict[str, list[Any]]] = {}  # subscription -> credit -> its last revision
+        self.claim_until: dict[str, str] = {}  # credit -> the latest deadline that was published
         self.planned: dict[Deadline, list[PlannedEvent]] = {}  # all its events
         self.emitted_count: dict[Deadline, int] = {}  # how many of them were emitted
         self.missed: set[str] = set()  # the tickets for which ResponseMissed was emitted
@@ -315,7 +325,7 @@ class Oracle:
             covering = self.history.tickets[event["ticket"]].subscription
             subscriptions = [covering] if covering is not None else []
         else:
-            subscriptions = [event["subscription"]] if kind.startswith("Subscription") else []
+            subscriptions = [event["subscription"]] if kind.startswith(("Subscription", "Usage")) else []
         return sorted(set(subscriptions), key=self._sort_key)
 
     def _restate_uptime(
@@ -347,15 +357,21 @@ class Oracle:
             revision, before, rules_before = granted.get(credit, [0, 0, None])
             total = expected_credits[credit].total if credit in expected_credits else 0
             rules = expected_credits[credit].rules() if total else None
+            conditions = expected_credits[credit].conditions() if total else {}
+            until = published = self.claim_until.get(credit, "")
+            if rules and is_of_fifth_form(rules[0]):
+                until = max(conditions["claim"]["until"], published)
+                self.claim_until[credit] = conditions["claim"]["until"] = until
             if (total, rules) == (before, rules_before):
-                continue
+                if until == published:
+                    continue
+                self.history.reached.add("later deadline")
             granted[credit] = [revision + 1, total, rules]
             _, cause, period = credit.removeprefix(view.subscription).split("/", 2)
             terms, at = view.locate_credit(cause, period)
             order[credit] = (
                 (total >= before, at) if self.history.has_caps() else (at if cause == "response" else 0)
             )
-            conditions = expected_credits[credit].conditions() if total else {}
             emitted.append(
                 {
                     "type": "CreditAdjusted" if revision else "CreditGranted",

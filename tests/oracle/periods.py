@@ -64,6 +64,12 @@ def days_with_targets(history: History, subscription: str, period: Period) -> li
     return [day for day in days if in_force(history, subscription, "targets", day)]
 
 
+def targets_in(history: History, subscription: str, period: Period) -> list[str]:
+    """Every target that the subscription has on some day of the period, by name."""
+    days = days_in_service(history, subscription, period)
+    return sorted({target for day in days for target in in_force(history, subscription, "targets", day)})
+
+
 def period_of(history: History, subscription: str, first: date) -> Period:
     """A month is judged in the longest period that the terms of that period's first day in service name."""
     for kind, months in LENGTHS.items():

@@ -27,6 +27,7 @@ def _has_failed(view: SubscriptionView, period: Period, rule: Body) -> bool:
     for first in view.closed:
         if period.first <= first < period.after and view.is_judged_with(period, first):
             terms = month_terms(view.history, view.subscription, first)
-            if view.history.has_applied(terms) and (uptime := view.uptime(period, terms)) is not None:
+            uptime = view.deciding_view(period, terms).uptime(period, terms)
+            if view.history.has_applied(terms) and uptime is not None:
                 return uptime < Fraction(rule.get("below_percent") or terms.body["uptime"]["target_percent"])
     return False

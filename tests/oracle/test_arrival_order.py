@@ -10,6 +10,7 @@ from tests.oracle.compare import replay_with_product
 from tests.oracle.random_exclusions import add_exclusions
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 
 
 def decides_deadline(event, following):
@@ -49,7 +50,7 @@ def outcome(lines):
     )
 
 
-@pytest.mark.parametrize("random_history", [v3_history, v4_history, history_with_exclusions])
+@pytest.mark.parametrize("random_history", [v3_history, v4_history, v5_history, history_with_exclusions])
 @pytest.mark.parametrize("seed", range(tries(40)))
 def test_delayed_news_gives_the_same_totals(random_history, seed):
     lines = random_history(seed)

@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Any
 
 from tests.oracle.clock import HOUR, month_first, next_month, parse, quarter_first
-from tests.oracle.history import History, in_force, window
+from tests.oracle.history import History, in_force, targets_ever, window
 from tests.oracle.maintenance_windows import standing_windows
 from tests.oracle.periods import Period, month_terms
 from tests.oracle.requests import Piece, TargetStatus, count_at, spread_failures
@@ -133,14 +133,18 @@ def exclusions_of(history: History, target: str, subscription: str) -> list[tupl
     ]
 
 
-def subscription_stretches(history: History, subscription: str, now: int, until: int) -> list[Stretch]:
-    """The service window of a subscription, up to `until` where it is open or ends later."""
+def subscription_stretches(
+    history: History, subscription: str, now: int, until: int, only: str | None = None
+) -> list[Stretch]:
+    """The service window of a subscription, up to `until` where it is open or ends later.
+
+    With `only`, the subscription has no other target than that one.
+    """
     opens, ends = window(history, subscription)
     until = until if ends is None else min(until, ends)
     if until <= opens:
         return []
-    start_event, changes = history.starts[subscription], history.changes.get(subscription, [])
-    targets = set(start_event["targets"]).union(*(change.get("targets") or [] for change in changes))
+    targets, changes = targets_ever(history, subscription), history.changes.get(subscription, [])
     timelines = {target: target_stretches(history, target) for target in sorted(targets)}
     starts = {target: [part.start for part in timeline] for target, timeline in timelines.items()}
     maintenance = {target: excluded_windows(history, target) for target in timelines}
@@ -175,6 +179,8 @@ def subscription_stretches(history: History, subscription: str, now: int, until:
         rule, statuses = rules[month], []
         in_window = any(begin <= start < close for begin, close in standing[month])
         for target in in_force(history, subscription, "targets", day):
+            if only not in (None, target):
+                continue
             part = timelines[target][bisect_right(starts[target], start) - 1]
             excluded = in_window or any(
                 rule["excluded"] and begin <= start < close and notice >= rule["notice_hours"] * HOUR
