@@ -16,6 +16,7 @@ from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.numbers import find_currency, is_number, read_amount, read_decimal, read_percent
 from shared.user_input.words import fold_text, plain_text
 
+MONTHS_UNIT = re.compile(r"(?i)(?:calendar |kalender)?(?:months?|monate?n?|mois|mes[ei])$")
 _TIME = re.compile(r"(\d\d?)(?:(?:[:.]| ?h ?)?([0-5]\d)(?::00)?)? ?(?:h|uhr|([ap])\.?m\.?)?", re.ASCII)
 _FROM = re.compile("^(?:from|von|de|dalle) ")
 _UNTIL = re.compile(" ?- ?| (?:to|until|bis|a|alle) ")
@@ -131,6 +132,13 @@ def read_days(text: str) -> int:
         return _read_units(re.sub(r"(?i)calendar |kalender", "", text), DAY, "days")
     except UnreadableValue:
         raise UnreadableValue("number", text, "is not whole calendar days; write it like 30") from None
+
+
+def read_months(text: str) -> int:
+    """A whole number of calendar months, from "2" or "2 months"."""
+    if not (found := re.fullmatch(r"([0-9]+)(?:[.,]00?)?", MONTHS_UNIT.sub("", plain_text(text)).strip())):
+        raise UnreadableValue("number", text, "is not whole calendar months; write it like 2")
+    return int(found[1])
 
 
 def is_in_hours(text: str) -> bool:

@@ -82,6 +82,7 @@ def random_terms(random, plans=3):
         } | some(
             period=random.choice(["quarter", "year"]),
             share_of="month",
+            targets="worst",
             whole_period=True,
             termination=[termination() for _ in range(whole(10))],
         )
@@ -120,7 +121,8 @@ def random_terms(random, plans=3):
 
     def sections():
         warnings = [whole(1_000, 1) for _ in range(random.randrange(4))]
-        claim = {"within_days": random.choice([None, whole(3_660)])}
+        deadline = random.choice([{"within_days": whole(3_660)}, {"within_months": whole(120)}])
+        claim = random.choice([{"within_days": None}, deadline, deadline | {"from": "outage"}])
         prices = {one: decimal(1_000_000_000, 1) for one in random.sample(["CHF", "JPY", "QQQ"], whole(3))}
         caps = [
             {"per": per} | share()
@@ -145,6 +147,6 @@ def random_terms(random, plans=3):
         {name: some(**sections()) for name in random.sample(NAMES, random.randint(0, plans))},
     )
     for part in (base, *own.values()):
-        if (base | part)["uptime"] is None or "measure" in (base | part)["uptime"]:
+        if (base | part)["uptime"] is None or {"measure", "targets"} & (base | part)["uptime"].keys():
             part["outage"] = None
     return msgspec.convert({"zone": "Asia/Tokyo", **base, "plans": own}, Terms)

@@ -238,7 +238,7 @@ def test_a_claim_in_hours_is_not_silently_read_as_days():
     fields = write_fields(msgspec.to_builtins(BUILT_IN)) | {"claim": "within", "claim_days": "72 hours"}
     form = Form(fields, read_locale("en", "terms"))
     read_terms(form, BUILT_IN.zone)
-    assert "claims that run from the outage" in form.errors["claim_days"]
+    assert "whether they run from the outage" in form.errors["claim_days"]
 
 
 def test_a_blank_time_outside_support_hours_is_the_usual_one():

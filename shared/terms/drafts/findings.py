@@ -24,6 +24,7 @@ MODEL_CHECKS = {
         "measure: requests has no outages; set (the outage of plan (?P<plan>.+) to null)?",
         "outage",
     ),
+    "worst_with_outage": ("targets: worst .*?set (the outage of plan (?P<plan>.+) to null)?", "outage"),
     "late_credit_with_two_rules": ("after excludes", "after"),
     "caps_with_same_span": ("two caps", "caps"),
 }
@@ -84,7 +85,7 @@ TRAPS = {
     "limit_of_nothing": "with a limit of 0 hours, downtime during maintenance always counts",
     "limit_never_reached": "no {per} has more than {hours} hours, so this limit is never reached",
     "claim_ends_before_close": "a period closes, and its credit is granted, {close_after_hours} hours after "
-    "its end. The {within_days} days for a claim are over by then",
+    "its end. The time for a claim is over by then",
     "forfeited_with_yearly_terms": "a credit is deducted from the next invoice. A customer who pays yearly "
     "gets none after the last year has begun, and so loses every credit of that year",
     "twelfth_unused": "changes only amounts with percent_of_fee, and there are none",
@@ -137,6 +138,8 @@ TRAPS = {
     "base, add `windows: base`",
     "plan_lacks_promise": "the base promises this, but the plan's own section leaves it out; to follow the "
     "base, add `{key}: base`",
+    "plan_adds_up_targets": "the base judges each target alone, but in this plan their outages add up; to "
+    "follow the base, add `targets: base`",
     "language_missing": "is missing in the language {language}, whose readers see it in another one. Texts "
     "that lack this language: {count}",
     "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "

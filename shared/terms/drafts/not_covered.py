@@ -8,6 +8,7 @@ from collections.abc import Collection
 from garant.events.terms_forms import LATEST_FORM
 from garant.terms import CreditTerms, Maintenance, SupportTerms, Terms, UptimeTerms
 from shared.terms.fields.lookup import field_at
+from shared.user_input.terms_values import MONTHS_UNIT
 from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.words import fold_text, nearest
 
@@ -15,7 +16,6 @@ _NOT_COVERED = {
     "promises of latency or throughput": r"\b(latency|throughput|percentile|p9\d+)\b",
     "a mean over instances": r"\binstances?\b|\b(mean|average|weighted)\b(?! time)",
     "tiers that rise with repeats": r"\b(repeat|escalating|recurr|consecutive (months|periods))",
-    "refunds of usage": r"\b(usage|consumption|metered)\b",
     "rolling periods": r"\b(rolling|trailing)\b|^(last )?\d+ (months|days)$",
     "periods that follow the billing cycle": r"\b(billing (cycle|month|period)|contract year)\b",
     "downtime that counts from the customer's report": r"\b(from|since) (the )?(customer s )?(report|ticket)",
@@ -26,12 +26,16 @@ _FIELDS = {
     "support.resolution": r"\b(resol|restor|workaround|recovery|repair|fix\b|(mt|t)tr\b|r[tp]o\b)",
     "support.out_of_hours": r"\b(out of|outside|after|off) (\w+ )?hours\b",
     "uptime.termination": r"\b(terminat|cancel|exit\b|chronic\b)",
+    "uptime.targets": r"\b(per|each|by) (target|product|component|service)|\b(worst|separate)"
+    r"|^(products|components|services)$",
     "uptime.measure": r"\b(requests?|errors?|success)\b(?! latency)",
     "uptime.maintenance.windows": r"\b(maintenance|standing|weekly) windows?\b",
     "credits.caps": r"\b(caps?|capped|ceiling)\b|^max(imum)?$"
     r"|\b(max|maximum|limit)\b.*\b(credits?|percent|fees?|amount|refund|total)\b"
     r"|\b(credits?|refund)\b.*\b(max|maximum|limit)\b",
 }
+_ABOUT_DEADLINE = re.compile(r"\b(hours?|months?|from|after|since|starts?|deadline)\b")
+_CLAIMS = "write it like `claim: {within_months: 2}` or `claim: {within_days: 30, from: outage}`"
 _HOMES = {
     key: home
     for home, kind in {
@@ -55,10 +59,8 @@ def explain_key(key: str, known: Collection[str]) -> str:
         return f"is not known here; write it like `{name}: {field_at(path).example}` under `{home}`"
     if re.search(r"\b(blocks?|increments?)\b|^per (\d+ )?(minute|hour)s?$", words):
         return "is not known here; write it like `credit: {rule: blocks, minutes: 30, percent_of_fee: 5}`"
-    if "within_days" in known and "hour" in words:
-        return (
-            "is not known here; write `within_days`, which run from the period's end and not from the outage"
-        )
+    if {"within_days", "claim"} & set(known) and _ABOUT_DEADLINE.search(words):
+        return f"is not known here; {_CLAIMS}"
     if key == "form" and "effective_on" in known:
         return f"must be at most {LATEST_FORM}; terms of a later form need a later release of Garant"
     if key in _HOMES and nearest(key, known) is None:
@@ -70,6 +72,8 @@ def explain_key(key: str, known: Collection[str]) -> str:
 
 def explain_value(at: KeyPath, value: str) -> str | None:
     """What to tell somebody whose choice, such as `period: rolling`, is not covered; else None."""
+    if at[-1] == "within_days" and MONTHS_UNIT.search(value):
+        return f"is in months; {_CLAIMS}"
     return _explain_not_covered(_split_words(value)) if at[-1] in ("period", "measure", "rule") else None
 
 
@@ -78,6 +82,8 @@ def _split_words(text: str) -> str:
 
 
 def _explain_not_covered(words: str) -> str | None:
+    if re.search(r"\b(usage|consumption|metered)\b", words):
+        return "usage fees need no field: those that you record for a subscription count towards its credits"
     subject = next((name for name, keys in _NOT_COVERED.items() if re.search(keys, words)), None)
     return subject and f"Garant does not cover {subject}; remove it, and keep that promise by other means"
 

@@ -37,7 +37,7 @@ _VALUES_MOST = 150_000
 _LONGEST = 1_000
 _CLAIM_WARNING = (
     "{!r} is read as whole days, which run from the last day of the month (or quarter, or year) and not from "
-    "the outage. Garant does not cover claims that run from the outage. If you mean days, write days"
+    "the outage, unless the claim has `from: outage`. A deadline is always the end of a day, so write days"
 )
 
 
@@ -189,7 +189,8 @@ class _Reader:
         if field.default in ((), {}) and _says(written, NOTHING):
             return field.default
         if written == "" and not isinstance(written, _Null) and field.if_empty:
-            inherits = ", or leave it out for that of the base" if field.default is UNSET else ""
+            is_of_plan = field.default is UNSET and field.kind is kinds.SECTION
+            inherits = ", or leave it out for that of the base" if is_of_plan else ""
             return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
         if field.kind is kinds.CLAIM_DAYS and values.is_in_hours(str(written)[:_LONGEST]):
             self._document.warn(at, f"{_CLAIM_WARNING.format(written)} [{CLAIM_IN_HOURS}]")

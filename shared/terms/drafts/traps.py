@@ -36,6 +36,7 @@ from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_cr
 from shared.terms.drafts.first_use import find_first_uses
 from shared.terms.drafts.own_words import find_missing_languages
 from shared.terms.drafts.quota_currency import find_quota_mismatch
+from shared.terms.fields.kinds import claim_length
 from shared.terms.rules import LONGER_PERIODS
 from shared.user_input.holiday_lines import date_and_hours
 from shared.user_input.unknown_keys import KeyPath
@@ -252,7 +253,8 @@ def _check_caps(uptime: UptimeTerms, tiers: tuple[Tier, ...], credits: CreditTer
 
 
 def _check_credits(uptime: UptimeTerms | None, credits: CreditTerms) -> Iterator[Finding]:
-    days = credits.claim.within_days if credits.claim else None
+    length = claim_length(credits.claim) if credits.claim else None
+    days = length[1] * (28 if length[0] == "months" else 1) if length else None
     if uptime and days is not None and days * 24 <= uptime.close_after_hours:
         values = {"within_days": days, "close_after_hours": uptime.close_after_hours}
         yield Finding("claim_ends_before_close", ("credits", "claim"), values)
@@ -325,6 +327,8 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
             in_base, in_plan = getattr(base, section), getattr(own, section)
             if in_base and in_plan and getattr(in_base, key) and not getattr(in_plan, key):
                 yield Finding("plan_lacks_promise", ("plans", name, section, key), {"key": key}, name)
+        if base.uptime and own.uptime and (base.uptime.targets, own.uptime.targets) == ("worst", "together"):
+            yield Finding("plan_adds_up_targets", ("plans", name, "uptime", "targets"), {}, name)
         is_monthly_in_base = base.uptime is not None and base.uptime.share_of == "month"
         if is_monthly_in_base and own.uptime and own.uptime.fee_period != "month":
             yield Finding(

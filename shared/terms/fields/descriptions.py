@@ -180,6 +180,17 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             },
             words={one: f"per_{one}" for one in get_args(PeriodLength)},
         ),
+        "targets": Description(
+            kinds.CHOICE,
+            "together: outages of several targets add up; worst: each is judged alone",
+            example="worst",
+            is_first_example=True,
+            synonyms={"together": ("combined",), "worst": ("separate", "separately")},
+            label="targets_rule",
+            hint="targets_rule_hint",
+            statement=("uptime", lambda locale, _: locale.paragraph("worst_component")),
+            explanation=("several targets", lambda _: "each is judged alone, and the worst counts"),
+        ),
         "share_of": Description(
             kinds.CHOICE,
             "period, or month: a credit's percentage is of the mean monthly fee",
@@ -532,11 +543,25 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
     model.Claim: {
         "within_days": Description(
             kinds.CLAIM_DAYS,
-            "after the last day of the period or outage; null: at any time",
+            "after the last day of the period or outage; null: at any time; or within_months",
             synonyms={None: ("null", "none", "any time", "anytime", "at any time")},
             if_empty="write a number of days, or null for any time",
             input_name="claim_days",
-            hint="claim_days_hint",
+        ),
+        "within_months": Description(
+            kinds.MONTHS,
+            "instead of within_days: until the end of so many calendar months",
+            if_empty="write a number of months, or remove it",
+            input_name="claim_months",
+            hint="claim_months_hint",
+        ),
+        "from": Description(
+            kinds.CHOICE,
+            "period, or outage: from the day on which the last outage ended",
+            example="outage",
+            synonyms={"period": ("end of period", "period end"), "outage": ("incident", "end of outage")},
+            input_name="claim_from",
+            hint="claim_from_hint",
         ),
     },
 }

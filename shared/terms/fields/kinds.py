@@ -170,9 +170,30 @@ def describe_late_credit(credit: LateCredit, locale: Locale) -> str:
 
 
 def _describe_claim(claim: Claim, locale: Locale) -> str:
-    if claim.within_days is None:
+    if (length := claim_length(claim)) is None:
         return locale.text("claim_any_time")
-    return locale.count("claim_within_days", claim.within_days)
+    text = locale.count(f"claim_within_{length[0]}", length[1])
+    return locale.text("claim_of_outage", within=text) if claim.runs_from == "outage" else text
+
+
+def _format_claim(claim: Claim) -> str:
+    if (length := claim_length(claim)) is None:
+        return "at any time"
+    return f"within {length[1]} {length[0]}{' from the outage' if claim.runs_from == 'outage' else ''}"
+
+
+def _expand_claim(text: str) -> dict[str, str]:
+    """Reads a short form such as "within 2 months" or "30 days from the outage"."""
+    length, *start = re.split(" (?:from|after|of) (?:the )?", text.removeprefix("within "), maxsplit=1)
+    key = "within_months" if values.MONTHS_UNIT.search(length) else "within_days"
+    return {key: length} | ({"from": start[0]} if start else {})
+
+
+def claim_length(claim: Claim) -> tuple[str, int] | None:
+    """The time for a claim, such as ("days", 30) or ("months", 2); None where there is no deadline."""
+    if claim.within_months is not None:
+        return "months", claim.within_months
+    return ("days", claim.within_days) if isinstance(claim.within_days, int) else None
 
 
 # Single values
@@ -190,6 +211,7 @@ MINUTES = ValueKind(values.read_minutes)
 HOURS = ValueKind(values.read_hours, form_most=8_760)
 DAYS = ValueKind(values.read_days)
 CLAIM_DAYS = ValueKind(values.read_days)
+MONTHS = ValueKind(values.read_months)
 COUNT = ValueKind(read_whole_number)
 GRACE_MINUTES = ValueKind(values.read_minutes, form_most=1_440)
 DAY_LENGTH = ValueKind(
@@ -238,8 +260,4 @@ HOURS_PER_PERIOD = ValueKind(
     describe=lambda limit, locale: f"{limit.hours}\u00a0h {locale.text(f'per_{limit.per}')}",
     is_inline=True,
 )
-CLAIM = ValueKind(
-    expand=lambda text: {"within_days": text.removeprefix("within ")},
-    format=lambda claim: "at any time" if claim.within_days is None else f"within {claim.within_days} days",
-    describe=_describe_claim,
-)
+CLAIM = ValueKind(expand=_expand_claim, format=_format_claim, describe=_describe_claim)

@@ -19,6 +19,7 @@ from garant.terms import (
     UptimeTerms,
 )
 from garant.time import MINUTE
+from shared.terms.fields.kinds import claim_length
 from shared.terms.rules import LONGER_PERIODS
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
@@ -128,13 +129,23 @@ def describe_settlement(
     period = locale.text(f"of_{_period(uptime)}")
     if credits.claim is None:
         yield locale.paragraph("claim", "automatic")
-    elif (days := credits.claim.within_days) is None:
+    elif (allowed := claim_length(credits.claim)) is None:
         yield locale.paragraph("claim", "any_time")
     else:
         causes = period if outage is None else locale.text("or_outage", period=period)
+        if uptime and credits.claim.runs_from == "outage":
+            causes = locale.text(f"of_last_outage_{uptime.measure}")
         causes = causes if late_credit is None else locale.text("or_response", period=causes)
-        variant = "within" if days else "same_day"
-        yield locale.paragraph("claim", variant, days=locale.quantity("days", days), period=causes)
+        if allowed[0] == "days":
+            variant, time = "within" if allowed[1] else "same_day", locale.quantity(*allowed)
+        else:
+            variant, time = (
+                "months" if allowed[1] else "same_month",
+                locale.quantity("full_months", allowed[1]),
+            )
+        yield locale.paragraph("claim", variant, days=time, months=time, period=causes)
+        if uptime and credits.claim.runs_from == "outage":
+            yield locale.paragraph("claim_early", period=period)
     yield locale.paragraph("carried_over")
     yield locale.paragraph("at_end", credits.at_end)
 

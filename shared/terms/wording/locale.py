@@ -16,7 +16,7 @@ from shared.terms.wording.sections import Paragraph, Table
 _CHOSEN = {
     *("target", "zone", "minimum", "step", "maintenance", "excluded_as_up", "limit", "termination"),
     *("uptime_credit", "outage_credit", "response_credit", "credit_minimum", "at_end_forfeited"),
-    *("claim_any_time", "clock_always", "clock_mixed"),
+    *("worst_component", "claim_any_time", "clock_always", "clock_mixed"),
     *("quota", "quota_warnings", "binding", "nothing"),
 }
 """The paragraphs, by key or by key and variant, that say only what the vendor chose through a field, as every

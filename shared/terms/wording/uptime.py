@@ -24,7 +24,8 @@ def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Ite
 
 def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: int) -> Iterator[Block]:
     """What an outage is, and how much of it counts."""
-    yield locale.paragraph("outage", "requests" if uptime.measure == "requests" else "")
+    variant = "_".join(one for one in (uptime.measure, uptime.targets) if one in ("requests", "worst"))
+    yield locale.paragraph("outage", variant)
     bridge = locale.minutes(bridge_hours * 60)
     yield locale.paragraph("unmeasured", "bridged" if bridge_hours else "", hours=bridge)
     yield from state_options(locale, "downtime", uptime)

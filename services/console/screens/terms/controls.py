@@ -137,13 +137,14 @@ class Control(Struct, frozen=True, eq=False):
         if self.widget == "rule":
             return {name: self.field.words.get(name, f"rule_{name}") for name in self.rules}
         if self.widget == "claim":
-            return {"": self.field.words[None], "within": "claim_within", "any_time": "claim_any_time"}
+            ways = ("within", "within_months", "any_time")
+            return {"": self.field.words[None]} | {one: f"claim_{one}" for one in ways}
         return {self.kind.write(value): text for value, text in self.field.choices.items()}
 
     @property
     def kind(self) -> Kind:
         """How a value with a single input is typed. An optional one is blank at its default."""
-        if self.field.is_required:
+        if self.field.is_required or self.field.kind in (kinds.CLAIM_DAYS, kinds.MONTHS):
             return self.required_kind
         return field_values.optional(self.required_kind, msgspec.to_builtins(self.field.default))
 

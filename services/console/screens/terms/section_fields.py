@@ -83,6 +83,8 @@ def _write(control: Control, value: Any) -> dict[str, str]:
             return fields | {f"{name}-{severity}": "on" for severity in value}
         case "rule":
             fields[name] = "none" if value["rule"] == "tiers" and not value["tiers"] else value["rule"]
+        case "claim" if value.get("within_months") is not None:
+            fields[name] = "within_months"
         case "claim":
             fields[name] = "any_time" if value["within_days"] is None else "within"
         case _ if not control.parts:
@@ -120,7 +122,10 @@ def _read(form: Form, control: Control) -> Any:
             if (rule := form.choice(name, list(control.rules))) == "none":
                 return {"rule": "tiers", "tiers": []}
             return {"rule": rule} | _read_parts(form, control.rules.get(rule or "", ()))
-        case "claim" if read_field(form, name, choice(*control.choices)) != "within":
+        case "claim":
+            way = read_field(form, name, choice(*control.choices))
+            if key := {"within": "within_days", "within_months": "within_months"}.get(way):
+                return _read_parts(form, (control.parts[key], control.parts["from"]))
             return {"within_days": None}
         case _ if not control.parts:
             return read_field(form, name, control.kind)

@@ -7,6 +7,7 @@ import socket
 
 import pytest
 
+from garant.terms import Claim
 from shared.terms.drafts.draft_json import read_draft
 from shared.terms.drafts.findings import WARNING_NAMES
 from shared.terms.drafts.preview import request_body
@@ -56,6 +57,7 @@ plan_bridge_ignored plan_keeps_old_hours plan_lacks_holidays plan_lacks_promise 
 plan_lacks_zone plan_same_as_base quota_in_other_currency share_of_unused short_outages_hide_target
 small_credits_lost target_never_missed tier_above_target tier_never_pays tiers_with_same_threshold
 twelfth_unused worse_ticket_waits_longer worse_ticket_without_deadline zone_without_summer_time
+plan_adds_up_targets
 """
 
 
@@ -85,8 +87,16 @@ def test_valid_terms_pass_and_survive_every_way_of_writing_them(check, tmp_path)
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
-        ("form: 4", "form: 5", "terms.yaml:1: form: must be at most 4"),
-        ("30 days", "{within_hours: 72}", "and not from the outage"),
+        ("form: 4", "form: 6", "terms.yaml:1: form: must be at most 5"),
+        ("30 days", "{within_hours: 72}", "{within_days: 30, from: outage}"),
+        ("30 days", "{within_days: 30, after: outage}", "from: outage"),
+        ("30 days", "{within_days: 2 months}", "within_months: 2"),
+        ("30 days", "{within_months: 60 days}", "is not whole calendar months"),
+        ("30 days", "{within_months: 2, within_days: 30}", "terms.yaml:26: terms.credits.claim"),
+        ("30 days", "{within_months: null}", "terms.yaml:26: terms.credits.claim"),
+        ("30 days", "{from: outage}", "terms.yaml:26: terms.credits.claim"),
+        ("30 days", "30 days after the invoice", "terms.credits.claim"),
+        ("  uptime:\n", "  uptime:\n    per_product: true\n", "`targets: worst` under `uptime`"),
         ("minutes: 30", "minutes: 0", "terms.yaml:13: terms.uptime.credit.minutes"),
         ("percent_of_fee: 5, ", "", "give either percent_of_fee or hours_of_fee"),
         ("8 hours", "nbd", "out_of_hours.cloud.serious: nbd is in business days"),
@@ -98,6 +108,23 @@ def test_a_mistake_fails_with_its_place(check, old, new, reason):
     result = check(old, new)
     assert result.exit_code == 1
     assert reason in result.output
+
+
+@pytest.mark.parametrize(
+    ("written", "claim", "sentence"),
+    [
+        ("within 2 calendar months", Claim(within_months=2), "2 full calendar months after the last day"),
+        ("{within_months: 0}", Claim(within_months=0), "[claim_ends_before_close]"),
+        ("30 days of the incident", Claim(30, runs_from="outage"), "last day of the latest outage"),
+        ("{within_months: 1, from: outage}", Claim(within_months=1, runs_from="outage"), "as soon as"),
+    ],
+)
+def test_a_deadline_is_read_worded_and_written_again(check, tmp_path, written, claim, sentence):
+    assert sentence in check("30 days", written).output
+    draft = read_terms_file(tmp_path / "terms.yaml")
+    assert (draft.form, draft.terms.credits.claim) == (5, claim)
+    (tmp_path / "again").write_text(format_yaml(draft, {}))
+    assert read_terms_file(tmp_path / "again") == read_draft(request_body(draft)) == draft
 
 
 @pytest.mark.parametrize("claim", ["72 hours", "within 72h", "{within_days: 72 Stunden}", "4320 min"])

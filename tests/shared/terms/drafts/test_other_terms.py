@@ -225,7 +225,7 @@ def test_what_could_always_be_published_is_only_warned_of(read):
         ("period", "downtime_from_report", "not cover downtime that counts from the customer's report"),
         ("always_open", "after_hours", "`out_of_hours: "),
         ("period", "repeat_tiers", "not cover tiers that rise"),
-        ("period", "usage_refund", "not cover refunds of usage"),
+        ("period", "usage_refund", "usage fees need no field"),
     ],
 )
 def test_an_unknown_promise_is_pointed_to_its_field_or_refused_by_name(mistakes, after, key, reason):
