@@ -124,6 +124,8 @@ def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
     as_up = ", counted as up" if excluded_is_up(found.terms.uptime) else ""
+    if found.target:
+        yield "decided by", f"{found.target} (each target is judged alone, and the highest credit applies)"
     yield "whole period" if found.idle_ms else "in service", format_duration(figures.window_ms)
     if found.idle_ms:
         yield "out of service", f"{format_duration(found.idle_ms)} (counted as up)"
@@ -272,6 +274,7 @@ def _fee(
         price = format_amount(one.price) + (f" / {one.months} months" if one.months > 1 else "")
         whole = f"billing period from {one.billed_from}" if one.billed_from else "month"
         how = f"{price} x {one.days} / {one.of_days} days of the {whole}"
+        how = f"usage {how} in service" if one.is_usage else how
         table.add_row(f"{one.first} to {one.last}", how, format_fraction(Fraction(one.exact)))
     total = sum((Fraction(one.exact) for one in fee), Fraction(0))
     if len(fee) > 1:
@@ -297,6 +300,8 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
     _lines(console, [f"So the credit is {money}."])
     if (claim := found.credit.calculation.get("claim")) is not None:
         _lines(console, [f"It has to be claimed{' by ' + claim['until'] if claim['until'] else ''}."])
+    if found.claim_from:
+        _lines(console, [f"That time runs from {found.claim_from}, when the last outage that counts ended."])
 
 
 def _revisions(console: Console, found: Explanation) -> None:

@@ -13,6 +13,8 @@ from shared.locales.durations import format_duration, format_minutes_nowrap, now
 from shared.locales.locale import Language, Locale, read_translations
 from shared.terms.credit_periods import split_credit_id
 
+_CLAIM_LIMITS = ("claim_within_days", "claim_within_months")
+
 
 class WordedFact(NamedTuple):
     """What was recorded, which month or ticket it is about, and what it did."""
@@ -36,10 +38,16 @@ def is_harmless(fact: LateFact) -> bool:
         fact.credit_after - fact.credit_before,
         fact.missed_after - fact.missed_before,
         fact.resolution_missed_after - fact.resolution_missed_before,
-        *(1 if one.field == "may_terminate" and one.after else -1 for one in fact.changes),
+        *(1 if _is_gain(one) else -1 for one in fact.changes),
     ]
     may_raise_fees = fact.kind in ("price", "plan", "change", "end")  # and credits rise with the fees
     return any(gains) and min(gains) >= 0 and not may_raise_fees and "exclusion" not in fact.detail
+
+
+def _is_gain(change: FieldChange) -> bool:
+    if change.field == "claim_until" and change.before and change.after:
+        return str(change.after) > str(change.before)
+    return change.field == "may_terminate" and bool(change.after)
 
 
 def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
@@ -64,19 +72,29 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
             locale.money(format_amount(one), fact.currency) for one in (fact.credit_before, fact.credit_after)
         )
         effects.append(locale.text("credit" if old != new else "credit_replaced", old=old, new=new))
-    effects += dict.fromkeys(_word_change(one, locale) for one in fact.changes)
+    changes = (one for one in fact.changes if not _is_implied(one, fact.changes))
+    effects += dict.fromkeys(_word_change(one, locale) for one in changes)
     if any(one.credit and one.after is not None for one in fact.changes):  # billing sees to that
         effects.append(locale.text("keeps_conditions"))
     about = locale.month(date.fromisoformat(f"{fact.month}-01"))
     if len(fact.credits) == 1 and (credit := split_credit_id(fact.credits[0]))[1] == "response":
         about += f", {locale.text('ticket', ticket=credit[2])}"
-    day = locale.short_day(local_date(fact.stated_at, zone))
+    day, time = local_date(fact.stated_at, zone), locale.instant(fact.stated_at, zone)
+    when = {"day": locale.short_day(day), "month": locale.month(day), "time": time}
     kind = fact.detail if f"kind_{fact.detail}" in locale.translations else fact.kind
     return WordedFact(
-        locale.text(f"kind_{kind}", day=day, time=locale.instant(fact.stated_at, zone), cause=fact.cause),
+        locale.text(f"kind_{kind}", cause=fact.cause, **when),
         locale.text("ticket", ticket=fact.ticket) if fact.ticket else about,
         " ".join(effects),
     )
+
+
+def _is_implied(change: FieldChange, changes: tuple[FieldChange, ...]) -> bool:
+    """Whether a part of a claim's deadline is gone only because the time limit was replaced or lifted."""
+    limits = [one.after for one in changes if one.credit == change.credit and one.field in _CLAIM_LIMITS]
+    is_implied = dict.fromkeys(_CLAIM_LIMITS, len(limits) > 1)
+    is_implied |= {"claim_runs_from": limits == [None], "claim_until": True}
+    return change.after is None and is_implied.get(change.field, False)
 
 
 def _word_change(change: FieldChange, locale: Locale) -> str:
@@ -91,4 +109,8 @@ def _word_value(field: str, value: object, locale: Locale) -> str:
         return format_minutes_nowrap(value)
     if isinstance(value, int) and field.endswith("_days"):
         return locale.count("days", value)
+    if isinstance(value, int) and field.endswith("_months"):
+        return locale.count("calendar_months", value)
+    if isinstance(value, str) and field == "claim_until":
+        return locale.short_day(date.fromisoformat(value))
     return "–" if value is None else str(value)

@@ -37,6 +37,7 @@ from tests.oracle.random_plan_histories import plan_history, plan_support_histor
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 from tests.sla.story import (
     Story,
     announced,
@@ -165,6 +166,7 @@ def edge_exclusions(seed):
         plan_history,
         plan_support_history,
         v4_history,
+        v5_history,
         exclusion_history,
         edge_exclusions,
     ],
@@ -202,6 +204,7 @@ def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_t
         (plan_support_history, [*range(tries(12)), 966]),
         (v3_history, range(tries(8))),
         (v4_history, range(tries(16))),
+        (v5_history, range(tries(16))),
     ],
 )
 def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(random_history, seeds):
@@ -239,6 +242,7 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
         (plan_support_history, range(tries(12))),
         (v3_history, [*range(tries(8)), 5, 7, 26, 29, 65]),
         (v4_history, range(tries(16))),
+        (v5_history, range(tries(16))),
     ],
 )
 def test_the_file_gives_the_late_facts_of_the_journal(random_history, seeds):

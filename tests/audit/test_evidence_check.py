@@ -30,6 +30,7 @@ from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 from tests.sla.story import (
     Story,
     announced,
@@ -155,7 +156,7 @@ def test_an_erasure_cannot_pass_for_the_probes_own(story):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history]
+    "random_history", [edge_history, history, plan_history, plan_support_history, v4_history, v5_history]
 )
 @pytest.mark.parametrize("seed", range(tries(12)))
 def test_an_honest_vendor_is_never_accused(random_history, seed):

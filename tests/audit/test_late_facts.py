@@ -41,6 +41,7 @@ from tests.oracle.random_plan_histories import plan_history, plan_support_histor
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 from tests.sla.story import (
     Story,
     announced,
@@ -558,6 +559,7 @@ def test_late_facts_lead_to_what_the_projection_has_published():
             plan_support_history,
             v3_history,
             v4_history,
+            v5_history,
             exclusion_history,
         ],
         range(tries(12)),

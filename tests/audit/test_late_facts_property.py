@@ -8,6 +8,7 @@ field that is no result has to be named here.
 import json
 from collections import Counter
 from datetime import date, timedelta
+from itertools import product
 from random import Random
 from typing import get_args
 
@@ -34,10 +35,12 @@ from tests.oracle.random_plan_histories import plan_history, plan_support_histor
 from tests.oracle.random_support_histories import support_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 
 SEEDS = {
     v3_history: range(tries(40)),
     v4_history: range(tries(24)),
+    v5_history: range(tries(24)),
     plan_history: range(tries(12)),
     plan_support_history: range(tries(12)),
     history: range(tries(12)),
@@ -51,6 +54,7 @@ NEVER_LATE = (
         events.TargetsObserved,
     ),  # here they are the probes' own
     *(events.ProbeEvent, events.ClockAdvanced, events.TicketOpened, events.SubscriptionStarted),
+    events.UsageCharged,  # its time does not matter, so it has a test of its own
 )
 """A start and an opening take nothing away, and their dates cannot move without moving all others."""
 NOTICES = (events.ResponseAtRisk, events.ResolutionAtRisk, events.QuotaWarned, events.TermsNoticeDue)
@@ -180,7 +184,7 @@ def test_every_result_that_a_late_event_changes_has_a_late_fact():
 def test_no_event_restates_a_closed_month_without_a_late_fact():
     """An event can reach back without stating a past time, as the withdrawal of a cancellation does."""
     restated = 0
-    for random_history in history, plan_history, v4_history, exclusion_history:
+    for random_history in history, plan_history, v4_history, v5_history, exclusion_history:
         for seed in SEEDS[random_history][: tries(12)]:
             entries = read_entries(random_history, seed)
             for index, entry in enumerate(entries):
@@ -205,8 +209,8 @@ def test_no_event_restates_a_closed_month_without_a_late_fact():
 def test_whatever_an_exclusion_or_a_withdrawal_changes_is_marked_as_its_own_effect():
     """They count however promptly they were recorded, so each is compared with its absence."""
     details = set()
-    for seed in SEEDS[exclusion_history]:
-        entries = read_entries(exclusion_history, seed)
+    for random_history, seed in product((exclusion_history, v5_history), SEEDS[exclusion_history]):
+        entries = read_entries(random_history, seed)
         for index, entry in enumerate(entries):
             if not isinstance(entry.event, events.DowntimeExcluded | events.ExclusionWithdrawn):
                 continue
@@ -221,3 +225,27 @@ def test_whatever_an_exclusion_or_a_withdrawal_changes_is_marked_as_its_own_effe
                 if results.get(key) != without.get(key):
                     assert any(shows(one, *key) for one in marks), (seed, entry.event, key)
     assert details == {"exclusion", "exclusion_withdrawn"}
+
+
+@pytest.mark.slow
+def test_whatever_a_lower_usage_fee_changes_is_marked_and_no_other_usage_fee_is():
+    effective = set()
+    for seed in SEEDS[v5_history]:
+        entries = read_entries(v5_history, seed)
+        for index, entry in enumerate(entries):
+            if not isinstance(event := entry.event, events.UsageCharged):
+                continue
+            now = Instant(entry.recorded_at + 2 * SECOND)
+            closing = events.DecodedEntry(Instant(now + 35 * DAY), None, events.ClockAdvanced())
+            (true, results, facts), (other, without, _) = (
+                replay([*entries[:index], *one, closing]) for one in ([replace(entry, recorded_at=now)], [])
+            )
+            known = getattr(other.subscriptions.get(event.subscription), "usage", None) or {}
+            is_lower = event.amount < known.get(event.first_day, event).amount
+            marks = [one for one in find_late_facts(facts, true) if one.recorded_at == now]
+            assert is_lower or not marks, (seed, event)
+            for key in {*results, *without}:
+                if results.get(key) != without.get(key):
+                    effective.add(is_lower)
+                    assert any(shows(one, *key) for one in marks) == is_lower, (seed, event, key)
+    assert effective == {True, False}

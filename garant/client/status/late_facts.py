@@ -78,6 +78,7 @@ class LateFact:
     - `work`: work on a ticket was logged or corrected.
     - `extension`: a subscription's end was moved to a later date, or its cancellation was withdrawn.
     - `exclusion`, `exclusion_withdrawn`: downtime was excluded, or counts again. `kind` is `correction`.
+    - `usage`: the usage fee of the month that begins at `stated_at` was lowered. `kind` is `price`.
     """
     cause: str = ""
     """Why the downtime was excluded. Unlike `reasons`, this text is meant for the customer."""

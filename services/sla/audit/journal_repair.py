@@ -163,7 +163,7 @@ def _subject_of(event: events.Event | None) -> Hashable:
     """What the events have in common whose order matters; None for an event that stands alone."""
     if isinstance(event, events.TicketEvent):
         return "ticket", event.ticket
-    if isinstance(event, events.SubscriptionEvent):
+    if isinstance(event, events.SubscriptionEvent | events.UsageCharged):
         return "subscription", event.subscription
     if isinstance(event, events.MaintenanceAnnounced | events.MaintenanceCancelled):
         return "maintenance", event.target, event.maintenance

@@ -4,6 +4,7 @@ the amount as it is causes no event."""
 from __future__ import annotations
 
 from copy import copy
+from datetime import date
 
 from msgspec import to_builtins
 from msgspec.structs import replace
@@ -12,9 +13,11 @@ from garant.events import Credit
 from garant.money import Amount
 from garant.time import parse_instant
 from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.engine.verdicts import judge_month
 from services.sla.projections.measures import credit_keys
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import CreditKey
+from services.sla.projections.measures.periods import ends_period
 from services.sla.projections.measures.sorted_dict import set_by_key
 from services.sla.projections.measures.subscriptions import GrantedCredit, SubscriptionHistory
 from shared.calendar import day_start
@@ -29,12 +32,24 @@ def recalculate(view: SubscriptionView, credit: str) -> Credit | None:
     if (key := key_of(view, credit)) is None:
         return None
     subscription, dates = copy_credits(view.subscription), period_dates(key.period)
-    set_by_key(credit_keys.granted_like(subscription, key), key.entry, _ALWAYS_REVISED)
+    granted = credit_keys.granted_like(subscription, key)
+    claim_until = granted.get(key.entry, _ALWAYS_REVISED).claim_until
+    set_by_key(granted, key.entry, replace(_ALWAYS_REVISED, claim_until=claim_until))
     since = key.at if dates is None else day_start(dates[0], view.zone)
     for event in update_credits(replace(view, subscription=subscription), since, subscription.evaluated_at):
         if isinstance(event, Credit) and event.credit == credit:
             return replace(event, calculation=to_builtins(event.calculation))
     return None
+
+
+def judge_period(view: SubscriptionView, period: str) -> tuple[str | None, date | None]:
+    """Returns the target that decides a closed period under `targets: worst`, and the date from which the
+    period's claim runs under `from: outage`. Each is None under other terms."""
+    for month in view.subscription.months:
+        if view.period(month).name == period and ends_period(view, month):
+            target, _, shortfall = judge_month(view, month, view.subscription.evaluated_at)
+            return target, shortfall.claim_from if shortfall else None
+    return None, None
 
 
 def key_of(view: SubscriptionView, credit: str) -> CreditKey | None:

@@ -78,7 +78,7 @@ def _of_account(shared: SharedFacts, account: str) -> Iterator[LateFact]:
                     moved.setdefault(received_at, []).append(opening)
             case events.SubscriptionStarted() if event.price >= 0:
                 subscriptions.setdefault(event.subscription, [fact])
-            case events.SubscriptionChanged() | events.SubscriptionCancelled():
+            case events.SubscriptionChanged() | events.SubscriptionCancelled() | events.UsageCharged():
                 subscriptions.get(event.subscription, []).append(fact)
     for name, own in subscriptions.items():
         if (subscription := shared.history.subscriptions.get(name)) and subscription.account == account:
@@ -153,9 +153,10 @@ class _Finder:
 
     def _find_times(self) -> Times:
         times: Times = {}
+        own = [one for one in self._own if not isinstance(one.event, events.UsageCharged)]
         # The first terms can bring another time zone.
-        for fact in merge(self._own, self._later_terms, key=attrgetter("offset")):
-            known = [one for one in self._own if one.offset <= fact.offset]
+        for fact in merge(own, self._later_terms, key=attrgetter("offset")):
+            known = [one for one in own if one.offset <= fact.offset]
             then = rebuild_subscription(known, (), self._zone)
             times = extend_times(times, fact.recorded_at, [then], self._shared.terms_after(fact.offset))
         return times

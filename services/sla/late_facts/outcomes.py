@@ -10,13 +10,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 from typing import NamedTuple
 
-from msgspec import Struct
+from msgspec import UNSET, Struct
 from msgspec.structs import asdict
 
 from garant.client.status.late_facts import FieldChange, FieldValue
 from garant.events import CreditGranted, EmittedEvent
 from garant.time import parse_instant
 from services.sla.projections.engine.credits import update_credits
+from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     SubscriptionView,
@@ -35,6 +36,7 @@ from services.sla.projections.measures.subscriptions import (
 from services.sla.projections.promises.deadlines import TicketHistory
 from services.sla.projections.promises.quota import update_quota
 from services.sla.projections.promises.uptime import closes_at
+from services.sla.projections.promises.worst_target import target_views
 from shared import calendar
 from shared.terms.credit_periods import read_period
 from shared.terms.versions import TermsVersions
@@ -50,6 +52,8 @@ _NO_RESULTS = {
     # `Outcome` has a field for each of these.
     *("down_ms", "met", "total"),
 }
+_ABSENT = (("within_days", UNSET), ("runs_from", "period"), ("claim_until", ""))
+"""The values by which a claim says that it does not use a field."""
 
 Fields = frozenset[tuple[str, str, FieldValue]]
 """The credit that each belongs to, if any; the name of the field; and its value."""
@@ -90,7 +94,7 @@ def _last_fields(structs: Iterable[Struct], credit: str = "") -> Fields:
 
 def _flatten(struct: Struct, prefix: str = "") -> Iterator[tuple[str, FieldValue]]:
     for name, value in asdict(struct).items():
-        if name in _NO_RESULTS:
+        if name in _NO_RESULTS or (name, value) in _ABSENT:
             continue
         if isinstance(value, Struct):
             yield prefix + name, True
@@ -129,10 +133,8 @@ def quota_fields(
 
 def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
     """The outcomes as of `now` (ms), by month. It closes the subscription's months."""
-    subscription, key = view.subscription, ("downtime by month", view.coverage)
-    if key not in view.cache:
-        view.cache[key] = _downtime_by_month(view, now)
-    down_ms, closed = view.cache[key]
+    subscription = view.subscription
+    down_ms, closed = _downtime_by_month(view, now)
     subscription.months = {month: ClosedMonth(0, NO_FIGURES) for month in closed}
     emitted = update_credits(view, view.window_start, now)
     # An event has a credit's conditions within its calculation. The subscription keeps them by themselves.
@@ -155,14 +157,29 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
     for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
         figures = subscription.months[month].figures if month in subscription.months else NO_FIGURES
         is_missed, earned = (figures.longer or figures).met is False, frozenset(credits.get(month, ()))
+        judged_ms = max(_downtime_of_targets(view, month, now), default=down)
         outcomes[month] = Outcome(
-            is_missed, down, figures.down_ms, earned, fields=fields.get(month, frozenset())
+            is_missed, judged_ms, figures.down_ms, earned, fields=fields.get(month, frozenset())
         )
     return outcomes
 
 
+def _downtime_of_targets(view: SubscriptionView, month: date, now: int) -> Iterator[int]:
+    """Where targets are judged alone, yields the downtime (ms) of each target that the month's figures can
+    be from. While the month is open, that is every target."""
+    closed = view.subscription.months.get(month)
+    for own in target_views(view, month).values():
+        counted = closed and findings_since(own, own.window_start, now)[2].of_month(own, month)[0].down_ms
+        if closed is None or counted == closed.figures.down_ms:
+            yield _downtime_by_month(own, now)[0].get(month, 0)
+
+
 def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int], list[date]]:
     """The downtime of each month so far, and which of them are closed."""
+    key = "downtime by month", view.coverage
+    found: tuple[dict[date, int], list[date]] | None = view.cache.get(key)
+    if found is not None:
+        return found
     spans = availability_between(view, view.window_start, now)
     down = [(start, end) for start, end, state in spans if state in DOWN_STATES]
     month, down_ms, closed = calendar.month_of(view.subscription.starts_on), {}, []
@@ -171,6 +188,7 @@ def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int
         if view.terms_of(month).terms.uptime and has_window(view, month) and closes_at(view, month) <= now:
             closed.append(month)
         month = calendar.next_month(month)
+    view.cache[key] = down_ms, closed
     return down_ms, closed
 
 

@@ -24,6 +24,7 @@ from services.sla.projections.measures.failed_requests import add_count
 from services.sla.projections.measures.subscriptions import (
     SubscriptionHistory,
     change_subscription,
+    charge_usage,
     start_subscription,
 )
 from services.sla.projections.measures.timeline import Timeline
@@ -67,8 +68,13 @@ def rebuild_timeline(
 
 def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
     """A subscription without months and credits. `facts` begin with its start. A withheld start counts from
-    the day on which it was recorded, because it can take nothing away; all else from the day after."""
+    the day on which it was recorded, because it can take nothing away; all else from the day after.
+
+    A withheld lowering of a usage fee leaves its month at least the earlier amount. Otherwise a small rise
+    after it, which is never withheld, would hide it.
+    """
     first, *others = facts
+    lowered_from: list[tuple[date, Amount]] = []
     assert isinstance(first.event, events.SubscriptionStarted)  # noqa: S101
     true, own = start_subscription(first.event), start_subscription(first.event)
     if first.offset in withheld:
@@ -83,6 +89,10 @@ def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -
                 own.ends_on = event.ends_on
             else:
                 own.ends_on = min(own.ends_on or since, since) if since else event.ends_on
+        elif isinstance(event, events.UsageCharged):
+            if since and own.usage:
+                lowered_from.append((event.first_day, own.usage[event.first_day].amount))
+            charge_usage(own, event)
         elif isinstance(event, events.SubscriptionChanged) and (event.price or 0) >= 0:
             change_subscription(true, event)
             if since is None:
@@ -93,6 +103,9 @@ def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -
             own.plans = true.plans and _splice(
                 own.plans or ByDate([own.starts_on], [None]), true.plans, since
             )
+    for month, amount in lowered_from:
+        if own.usage and own.usage[month].amount < amount:
+            own.usage[month] = replace(own.usage[month], amount=amount)
     return own
 
 

@@ -3,7 +3,8 @@
 An event is late if it changes a result, and either was recorded over a quarter of an hour after a time that
 it states, or states an uptime that is not the probes' own. Some timely events are treated alike, because the
 vendor alone can undo a promise with them: an exclusion, a count of requests that overrules measured downtime,
-the lowering of a severity, and the closing of an unanswered ticket.
+the lowering of a severity or of a usage fee, and the closing of an unanswered ticket. Any other usage fee is
+never late, because it is known only after its month.
 
 Events that are late if they change anything are *candidates*. History is computed as if none of them reached
 back before it was recorded, and again with one more each time. So an effect that shows only when the month
@@ -31,7 +32,7 @@ GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
-_TIMELY = ("overruling", "future", "lowering", "unanswered")
+_TIMELY = ("overruling", "future", "lowering", "unanswered", "usage")
 _TICKET_KINDS: dict[type, LateKind] = {
     events.SeverityChanged: "severity",
     events.FirstResponseSent: "response",
@@ -93,6 +94,8 @@ def find_candidates(
             if ends_on < (event.ends_on or date.max):  # it reaches back to the end that it replaces
                 found, detail = ("end", day_start(ends_on, zone)), "extension"
             ends_on = event.ends_on or date.max
+        elif isinstance(event, events.UsageCharged) and detail:
+            found = "price", day_start(event.first_day, zone)
         stating += [Candidate(*found, fact, detail)] if found else []
     return [
         one
@@ -105,6 +108,7 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
     """Yields each fact with its `LateFact.detail`. The arguments are those of `find_candidates`."""
     severity: events.Severity = "limited"
     is_answered, recent = False, list[events.RequestsCounted]()
+    usage: dict[str, events.UsageCharged] = {}
     for fact in facts:
         detail = ""
         match event := fact.event:
@@ -118,6 +122,8 @@ def find_details(facts: Iterable[Fact], outages: list[DownSpan] | None = None) -
                 detail = "unanswered"
             case events.WorkLogged() | events.WorkCorrected():
                 detail = "work"
+            case events.UsageCharged() if (known := usage.get(event.month, event)).at <= event.at:
+                detail, usage[event.month] = "usage" if event.amount < known.amount else "", event
             case events.RequestsCounted():
                 if event.until > fact.recorded_at + GRACE_MS:
                     detail = "future"

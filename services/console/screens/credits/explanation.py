@@ -23,7 +23,7 @@ from garant.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from services.console.background.credit_explanations import CreditExplanations
 from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
-from services.sla.audit.explain.calculation import calculation_steps, earned_amount
+from services.sla.audit.explain.calculation import calculation_steps, earned_amount, word_rate
 from services.sla.audit.explain.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.explain.fee_and_cap import FeeLine
 from services.sla.audit.explain.promise import word_promise
@@ -104,7 +104,7 @@ def _read_fee(
         price = locale.money(format_amount(one.price), currency) + (f" / {one.months}" * (one.months > 1))
         rate = f"{price} × {one.days} / {one.of_days}"
         if one.billed_from is None:
-            how = locale.text("fee_of_month", rate=rate)
+            how = locale.text("fee_of_usage" if one.is_usage else "fee_of_month", rate=rate)
         else:
             how = locale.text("fee_of_billing_period", rate=rate, day=locale.short_day(one.billed_from))
         what = f"{locale.short_day(one.first)} – {locale.short_day(one.last)}"
@@ -140,9 +140,16 @@ def _describe_share(request: PageContext, share: dict[str, Any], currency: str, 
         how = f"{fee} × {locale.percent(share['percent_of_fee'])}"
     else:
         (day,) = share["days"]
-        rate = locale.text("sum_rate", price=locale.money(day["price"], currency), days=day["term_days"])
-        how = f"{rate} × {_number(request, share['hours_of_fee'])} / 24"
+        how = f"{_describe_rate(locale, day, currency)} × {_number(request, share['hours_of_fee'])} / 24"
     return f"{how} × {times}" if times else how
+
+
+def _describe_rate(locale: Locale, day: dict[str, Any], currency: str) -> str:
+    def word(amount: str, days: int, is_usage: bool) -> str:
+        key = "sum_usage_rate" if is_usage else "sum_rate"
+        return locale.text(key, price=locale.money(amount, currency), days=days)
+
+    return word_rate(day, word)
 
 
 def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
@@ -150,7 +157,7 @@ def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str
     locale, calculation = request.locale, credit.calculation
     day = calculation["days"][index]
     name = locale.short_day(date.fromisoformat(day["date"]))
-    how = locale.text("sum_rate", price=locale.money(day["price"], credit.currency), days=day["term_days"])
+    how = _describe_rate(locale, day, credit.currency)
     if "of_ms" in day:
         down, length = locale.duration(day["down_ms"]), locale.duration(day["of_ms"])
         times = f" × {_number(request, calculation['times'])}" if "times" in calculation else ""

@@ -117,12 +117,12 @@ def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
 
 
 def replay_contracts(own: AccountHistory) -> Iterator[tuple[Line, AccountHistory]]:
-    """Yields each event of the subscriptions and the terms, with both as they stood right after it.
+    """Yields each event that changes a contract or the terms, with both as they stood right after it.
     The second value is one object, which changes from step to step."""
     then = AccountHistory(History())
     projection = SlaProjection(then.history)
     for offset, line in enumerate(sorted([*own.terms, *own.lines], key=lambda line: line[:2])):
-        if not isinstance(line.event, events.TicketEvent):
+        if not isinstance(line.event, events.TicketEvent | events.UsageCharged):
             projection.apply(offset, b"", events.DecodedEntry(Instant(line.recorded_at), None, line.event))
             then.subscriptions = list(then.history.subscriptions.values())
             then.lines.append(line)

@@ -3,6 +3,7 @@ at the end."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from fractions import Fraction
 from typing import Any
 
@@ -151,9 +152,23 @@ def describe_limit(credit: Credit) -> str:
     return f"{earned}, but the cap for {scope} is {currency} {cap['limit']} ({how}).{used}"
 
 
+def word_rate(day: dict[str, Any], word: Callable[[str, int, bool], str]) -> str:
+    """Writes a daily rate so that it can be multiplied. `word` writes one part of the rate, given the part's
+    amount, its number of days, and whether it is usage."""
+    fixed = word(day["price"], day["term_days"], False)
+    if "usage" not in day:
+        return fixed
+    usage = word(day["usage"], day["usage_days"], True)
+    return f"({fixed} + {usage})" if Fraction(day["price"]) else usage
+
+
 def _describe_rate(credit: Credit, day: dict[str, Any]) -> str:
-    return f"{credit.currency} {day['price']} / {day['term_days']} days"
+    return word_rate(
+        day,
+        lambda amount, days, is_usage: f"{credit.currency} {amount}{' of usage' * is_usage} / {days} days",
+    )
 
 
 def _rate(day: dict[str, Any]) -> Fraction:
-    return Fraction(day["price"]) / int(day["term_days"])
+    usage = Fraction(day.get("usage", 0)) / int(day.get("usage_days", 1))
+    return Fraction(day["price"]) / int(day["term_days"]) + usage

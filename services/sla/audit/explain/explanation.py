@@ -7,6 +7,7 @@ there is no second implementation of the rules here.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from datetime import date
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -25,7 +26,7 @@ from services.sla.audit.explain.late_ticket import TicketLateness, find_lateness
 from services.sla.audit.explain.promise import Promise, describe_promise, describe_terms
 from services.sla.audit.explain.request_sums import RequestSum, sum_requests
 from services.sla.audit.explain.revision_causes import RevisionLine, list_revisions
-from services.sla.audit.recalculation import recalculate
+from services.sla.audit.recalculation import judge_period, recalculate
 from services.sla.checkpoints.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
 from services.sla.figures.excluded_downtime import ExcludedDowntime, find_excluded
 from services.sla.figures.period_figures import period_figures
@@ -47,6 +48,7 @@ from services.sla.projections.measures.standing_windows import standing_time
 from services.sla.projections.measures.subscriptions import MonthFigures
 from services.sla.projections.measures.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.promises.outages import Outage, find_outages, terms_of_outage
+from services.sla.projections.promises.worst_target import target_views
 from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import period_dates
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
@@ -150,6 +152,10 @@ class Explanation(Struct, frozen=True):
     exclusions: tuple[ExcludedDowntime, ...] = ()
     exclusion_ms: int = 0
     """The time from `starts_at` to `ends_at` that does not count because of the `exclusions`."""
+    target: str | None = None
+    """The target that decides, where each is judged alone. Figures, outages and evidence are then its own."""
+    claim_from: date | None = None
+    """The date on which the last outage ended, where the time for a period's claim runs from that date."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -168,6 +174,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
     view = SubscriptionView(history.subscriptions[credit.subscription], history.targets, history.terms)
     credit = replace(credit, calculation=(recalculate(view, credit.credit) or credit).calculation)
     measured_ms, forgiven_ms, idle_ms, ticket = 0, 0, 0, None
+    of_all_targets, (target, claim_from) = view, judge_period(view, credit.period)
     if credit.cause == "response":
         ticket, version = find_lateness(history, credit)
         start = end = shown_from = shown_until = int(ticket.due_at)  # so no target has a part in it
@@ -180,6 +187,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         version, figures = terms_of_outage(view, start), None
         shown_from, shown_until = start - CONTEXT, max(end, min(end + CONTEXT, known_until(view)))
     else:
+        view = target_views(view, dates[0])[target] if target else view
         start = max(day_start(dates[0], view.zone), view.window_start)
         end = min(day_start(dates[1], view.zone), view.window_end)
         is_ongoing, version = False, view.terms_of(dates[0])
@@ -220,7 +228,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         terms=terms,
         terms_used=describe_terms(credit.cause, version, view.bridge_ms(start) // HOUR),
         steps=calculation_steps(credit),
-        revisions=tuple(list_revisions(view, revisions, replay, (start, end))),
+        revisions=tuple(list_revisions(of_all_targets, revisions, replay, (start, end))),
         replay_agrees=None
         if replay.revisions is None
         else replay.revisions == [revision.data for revision in revisions],
@@ -232,7 +240,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         stated_times=stated,
         late_facts=tuple(_late_facts(replay, credit, min(whole), max(whole))),
         fee=derive_fee(view, credit),
-        cap=derive_cap(view, credit),
+        cap=derive_cap(of_all_targets, credit),
         ticket=ticket,
         requests=tuple(sum_requests(view, start, end)),
         idle_ms=idle_ms,
@@ -246,7 +254,15 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         },
         exclusions=exclusions,
         exclusion_ms=_downtime(availability_between(view, start, end), EXCUSED_STATES),
+        target=target,
+        claim_from=claim_from if _gives_deadline(claim_from, terms, credit) else None,
     )
+
+
+def _gives_deadline(day: date | None, terms: Terms, credit: Credit) -> bool:
+    """Whether the credit's deadline runs from `day`. A credit can have kept a later one from before."""
+    claim, stated = terms.credits.claim, credit.calculation.get("claim", {})
+    return bool(day and claim and credit.total and str(claim.deadline(day)) == stated.get("until"))
 
 
 def _late_facts(replay: ReplayedCredit, credit: Credit, start: int, end: int) -> Iterator[LateFact]:

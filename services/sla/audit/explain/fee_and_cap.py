@@ -15,6 +15,7 @@ from services.sla.figures.period_figures import month_of_period
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_credits
 from services.sla.projections.measures.fees import fee_parts
+from services.sla.projections.measures.subscriptions import days_in_service, usage_between
 from shared.calendar import day_start, next_month, term_of
 from shared.terms.credit_periods import is_credit_promised, period_dates
 
@@ -33,6 +34,8 @@ class FeeLine(Struct, frozen=True):
     billed_from: date | None
     """The start of the billing period that has `of_days`; None where those are the calendar month's."""
     exact: str
+    is_usage: bool = False
+    """Whether `price` is a month's usage fee, and `of_days` are that month's days in service."""
 
 
 class EarlierCredit(Struct, frozen=True):
@@ -76,9 +79,17 @@ def derive_cap(view: SubscriptionView, credit: Credit) -> CapDetails | None:
 def _fee_lines(view: SubscriptionView, share: dict[str, Any], first: date, end: date) -> Iterator[FeeLine]:
     subscription, basis = view.subscription, share.get("fee_basis", "days")
     for part in fee_parts(subscription, first, end, basis) if "fee" in share else ():
+        if not part.price and "usage" in share:
+            continue
         billed_from = term_of(part.first, subscription.starts_on, subscription.term_months)[0]
         last = part.first + (part.days - 1) * _DAY
         rate = part.price, part.months, part.days, part.of_days
         yield FeeLine(
             part.first, last, *rate, billed_from if basis == "days" else None, str(part.exact / 100)
         )
+    for month, usage in sorted((subscription.usage or {}).items()) if "usage" in share else ():
+        since, until = view.first_day(max(first, month)), min(end, next_month(month))
+        if usage.amount and (days := days_in_service(subscription, since, until)):
+            rate = usage.amount, 1, days, days_in_service(subscription, month, next_month(month))
+            exact = usage_between(subscription, since, until) / 100
+            yield FeeLine(since, since + (days - 1) * _DAY, *rate, None, str(exact), is_usage=True)

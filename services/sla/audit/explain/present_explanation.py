@@ -44,7 +44,7 @@ def explain_present(
     present = explain_credit(
         revisions, replace(replay, history=history, target_events=target_events, facts=None)
     )
-    now, then = ((one.figures, one.ticket, one.exclusions) for one in (present, proved))
+    now, then = ((one.figures, one.ticket, one.exclusions, one.target) for one in (present, proved))
     if not present.as_granted and now == then:
         return proved
     return replace(present, late_facts=proved.late_facts)

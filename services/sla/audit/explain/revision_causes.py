@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from garant import events
 from garant.events import Credit
-from garant.money import Amount
+from garant.money import Amount, format_amount
 from garant.time import DAY, Instant, format_instant
 from services.sla.checkpoints.credit_revisions import CreditRevision, ReplayedCredit
 from services.sla.projections.engine.held_corrections import HeldEvent
@@ -31,7 +31,7 @@ class RevisionLine(Struct, frozen=True):
     amount: Amount
     total: Amount
     reason: str | None = None
-    """The cause as a key for translations, where it is a cap, a ticket, a count or an exclusion."""
+    """The cause as a key for translations, such as a cap, a ticket, an exclusion or usage."""
 
 
 def list_revisions(
@@ -67,6 +67,7 @@ def list_revisions(
         reason, before = _find_reason(event, before, credit), credit
         text = _describe_batch(batch, *span) if batch else _describe_cause(event)
         text += _CAP_REASONS.get(reason or "", "")
+        text += f"; it can now be claimed until {_deadline(credit)}" if reason == "deadline" else ""
         yield RevisionLine(credit.revision, recorded_at, text, credit.amount, credit.total, reason)
 
 
@@ -125,8 +126,17 @@ _TICKET_NEWS: dict[type, str] = {
 }
 
 
+def _deadline(credit: Credit) -> str:
+    """The last date for a claim, like "2027-01-31"; empty if there is none."""
+    return credit.calculation.get("claim", {}).get("until") or ""
+
+
 def _find_reason(event: events.Event | None, before: Credit | None, credit: Credit) -> str | None:
     """Under the same contract, only earlier credits can change what is left under a cap."""
+    if before and not credit.amount and "" < _deadline(before) < _deadline(credit):
+        return "deadline"
+    if isinstance(event, events.UsageCharged):
+        return "usage"
     if isinstance(event, events.SubscriptionChanged | events.SubscriptionCancelled | events.TermsPublished):
         return None
     if credit.amount < 0 and "cap" in credit.calculation:
@@ -172,6 +182,8 @@ def _describe_cause(event: events.Event | None) -> str:
             return f"cancellation of {event.subscription} withdrawn"
         case events.SubscriptionCancelled():
             return f"end of {event.subscription} on {event.ends_on}"
+        case events.UsageCharged():
+            return f"usage fee of {format_amount(event.amount)} for {event.month}"
         case events.TermsPublished():
             return f"terms {event.version}, in force from {event.effective_on}"
         case events.RequestsCounted():
