@@ -11,16 +11,17 @@ from hashlib import sha256
 from operator import itemgetter
 from typing import Annotated, Any
 
+import structlog
 from fastapi import APIRouter, Query, Response
 from msgspec.structs import asdict, replace
 from sqlalchemy import Connection, Engine, select
 
 from garant.client.author import CONTACT_PREFIX
-from garant.client.billing.portal import OwnAccount, OwnCredit, OwnCreditRecord, OwnInvoice
+from garant.client.billing.portal import EarlyClaim, OwnAccount, OwnCredit, OwnCreditRecord, OwnInvoice
 from garant.errors import Conflict, InvalidRequest, NotFound
 from services.billing.credits.api.credits import CreditPath
 from services.billing.credits.balances import CreditBalance, LedgerEntry
-from services.billing.credits.claims.store import Claim, list_claims, record_claim
+from services.billing.credits.claims.store import Claim, list_claims, list_early_claims, record_claim
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.search import find_credits, read_credit, read_last_revisions
 from services.billing.credits.write_offs.owed import read_owed
@@ -33,13 +34,17 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import list_invoices, read_document
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.describe import describe_subscription
+from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_notes, invoices, subscriptions
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import OwnClaim
+from shared.terms.credit_periods import period_dates, split_credit_id
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
+
+log = structlog.get_logger()
 
 
 def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
@@ -48,6 +53,12 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
     def today() -> date:
         return local_date(clock(), rules.zone)
+
+    def claim_once(subscription: str, credit: str, contact: str) -> bool:
+        asked, key = Claim(credit, CONTACT_PREFIX + contact), f"portal-{sha256(credit.encode()).hexdigest()}"
+        with suppress(InvalidRequest):  # a refusal is worded for staff, and names them
+            return record_claim(engine, subscription, asked, key, rules.zone, clock, rules.review_claims)
+        return False
 
     @routes.get("", response_model=OwnAccount)
     def show_account(account: AnyId) -> dict[str, Any]:
@@ -58,13 +69,18 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
             versions, seller = accepted_terms(connection), _read_seller_name(connection, rules)
             name = next((one.name for one in list_names(connection, [account])), None)
             features = read_features(connection, rules, clock(), account)
+            products, early = read_products(connection, list(found)), list_early_claims(connection, account)
         return {
             "account": account,
             "name": name,
             "seller": seller,
             "zone": rules.zone,
             "issues_invoices": not rules.credits_only and (seller is not None or rules.requires_seller),
-            "subscriptions": [describe_subscription(one, today(), versions) for one in found.values()],
+            "subscriptions": [
+                describe_subscription(one, today(), versions, products.get(id, ""))
+                for id, one in found.items()
+            ],
+            "early_claims": early,
             "features": features,
         }
 
@@ -107,17 +123,28 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         is; after the last day it is a 409."""
         before = show_credit(account, credit)
         if before["status"] == "claimable":
-            asked = Claim(credit, CONTACT_PREFIX + body.contact)
-            key = f"portal-{sha256(credit.encode()).hexdigest()}"
-            # A refusal is worded for staff, and names them. The record says how the credit stands.
-            with suppress(InvalidRequest):
-                record_claim(
-                    engine, before["subscription"], asked, key, rules.zone, clock, rules.review_claims
-                )
+            claim_once(before["subscription"], credit, body.contact)
         record = show_credit(account, credit)
         if record["status"] in ("claimable", "expired"):
             raise Conflict("the credit cannot be claimed today; write to support about it")
         return record
+
+    @routes.post("/early-claims/{credit:path}")
+    def claim_period(account: AnyId, credit: CreditPath, body: OwnClaim) -> list[EarlyClaim]:
+        """Claims a period's credit before it is granted, and lists the account's early claims. Whether the
+        claim was in time is decided at the grant. A credit that exists by now is claimed as usual."""
+        id, cause, period = split_credit_id(credit)
+        with read_transaction(engine) as connection:
+            owner = connection.scalar(select(subscriptions.c.account).filter_by(subscription=id))
+        if owner != account or cause != "uptime" or not (dates := period_dates(period)) or dates[0] > today():
+            raise NotFound("no such credit")
+        if claim_once(id, credit, body.contact):
+            # No event has the claim yet, so after a restore staff can only find it here.
+            log.info("claim.recorded", credit=credit, asked_on=str(today()))
+        with read_transaction(engine) as connection:
+            if all(one.credit != credit for one in list_claims(connection, id)):
+                raise Conflict("the credit cannot be claimed today; write to support about it")
+            return list_early_claims(connection, account)
 
     return routes
 

@@ -31,7 +31,11 @@ _CAUSES = {
     "credit.paid_before": ["POST /paid-before"],
     "credit.settlement_undone": ["POST /settlements/undo"],
     "credit.released": ["POST /subscriptions/{}/releases", "POST /releases"],
-    "credit.claimed": ["POST /subscriptions/{}/claims", "POST /portal/accounts/{}/credits/{}/claim"],
+    "credit.claimed": [
+        "POST /subscriptions/{}/claims",
+        "POST /portal/accounts/{}/credits/{}/claim",
+        "POST /portal/accounts/{}/early-claims/{}",
+    ],
     "credit.declined": ["POST /declines"],
     "credit.given": ["POST /goodwill"],
     "credit.withdrawn": ["POST /goodwill/withdrawals"],

@@ -6,12 +6,18 @@ from collections import Counter
 from collections.abc import Mapping
 
 
-def name_subscriptions(plans: Mapping[str, str | None], product: str) -> dict[str, str]:
+def name_subscriptions(
+    plans: Mapping[str, str | None], product: str, products: Mapping[str, str] | None = None
+) -> dict[str, str]:
     """A name such as "Longhorn Pro" for each subscription in `plans`, which has their plans by id. The id is
-    added where two names are alike, and stands alone where there is neither a product nor a plan."""
+    added where two names are alike, and stands alone where there is neither a product nor a plan.
+
+    `products` has the product names of single subscriptions, which replace the vendor's `product`.
+    """
     names = {
-        id: plan if plan and product.casefold() in plan.casefold() else f"{product} {plan or ''}".strip()
+        id: plan if plan and its.casefold() in plan.casefold() else f"{its} {plan or ''}".strip()
         for id, plan in plans.items()
+        for its in [(products or {}).get(id) or product]
     }
     uses = Counter(names.values())
     return {id: f"{name} ({id})" if name and uses[name] > 1 else name or id for id, name in names.items()}

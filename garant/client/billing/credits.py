@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 from garant.choices import CreditStatus
 from garant.client.answer import Answer, Field
+from garant.client.billing.portal import EarlyClaim
 from garant.client.endpoint import Endpoint
 from garant.client.fields import MoneyText, TimeText
 from garant.client.reading import IfMissing
@@ -273,6 +274,7 @@ LIST_LEDGER_ENTRIES = Endpoint("GET", "/subscriptions/{subscription}/ledger", li
 SETTLE_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/settlements", list[CreditResponse])
 UNDO_SETTLEMENT = Endpoint("POST", "/settlements/undo", NoneType)
 CLAIM_CREDIT = Endpoint("POST", "/subscriptions/{subscription}/claims", list[CreditResponse])
+LIST_EARLY_CLAIMS = Endpoint("GET", "/accounts/{account}/early-claims", list[EarlyClaim])
 LIST_CLAIMS = Endpoint("GET", "/subscriptions/{subscription}/claims", list[ClaimResponse])
 LIST_HELD_CREDITS = Endpoint("GET", "/held", list[HeldCreditResponse])
 GET_CREDIT_REVIEWS = Endpoint("GET", "/accounts/{account}/credit-reviews", CreditReviews)

@@ -25,6 +25,16 @@ class OwnSubscription(Answer):
     ends_on: date | None = Field(
         description="The first date after the subscription, or null if it has no end date"
     )
+    product: str = Field(default="", description="Empty unless the subscription has a product name")
+
+
+class EarlyClaim(Answer):
+    """A claim for a month, quarter or year that had no credit when the claim was recorded."""
+
+    subscription: str
+    credit: str
+    period: str
+    asked_on: date
 
 
 class OwnAccount(Answer):
@@ -37,6 +47,7 @@ class OwnAccount(Answer):
     )
     subscriptions: list[OwnSubscription]
     features: list[str] | None = Field(default=None, description="`GET /features`, by this account's data")
+    early_claims: list[EarlyClaim] = Field(default=[])
 
 
 class OwnInvoice(Answer):
@@ -117,3 +128,4 @@ LIST_OWN_INVOICES = Endpoint("GET", "/portal/accounts/{account}/invoices", list[
 LIST_OWN_CREDITS = Endpoint("GET", "/portal/accounts/{account}/credits", list[OwnCredit])
 GET_OWN_CREDIT = Endpoint("GET", "/portal/accounts/{account}/credits/{credit}", OwnCreditRecord)
 CLAIM_OWN_CREDIT = Endpoint("POST", "/portal/accounts/{account}/credits/{credit}/claim", OwnCreditRecord)
+CLAIM_OWN_PERIOD = Endpoint("POST", "/portal/accounts/{account}/early-claims/{credit}", list[EarlyClaim])

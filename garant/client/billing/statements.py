@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 from garant.choices import Language
 from garant.client.answer import Answer, Field
+from garant.client.billing.portal import EarlyClaim
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Money, Time
 from garant.client.status.account_month import FirstResponse, SubscriptionMonth
@@ -89,6 +90,9 @@ class Statement(Answer):
         description="Whether a credit for this month is quarantined, and is therefore not booked in the "
         "ledger"
     )
+    early_claims: list[EarlyClaim] = Field(default=[], description="For the month, its quarter or its year")
+    target_names: dict[str, str] = Field(default={}, description="As the customer knows them, by id")
+    subscription_names: dict[str, str] = Field(default={}, description="As the customer knows them, by id")
 
 
 class ListedStatement(Answer):

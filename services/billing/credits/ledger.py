@@ -41,6 +41,7 @@ from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credits.claims.coverage import apply_claims
+from services.billing.credits.claims.deadlines import keep_deadline, read_deadlines
 from services.billing.credits.conditions import read_conditions
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_all_approved, publish_approved
@@ -229,7 +230,8 @@ class ReceivedCredit(Struct, frozen=True):
         return self.record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
 
 
-_Checked = tuple[ReceivedCredit, LimitCheck, ReviewReason | None]
+_Checked = tuple[ReceivedCredit, LimitCheck, dict[str, Any], ReviewReason | None]
+"""A new revision with its limit check, its conditions and the reason for its review."""
 
 
 def book_credit(
@@ -359,7 +361,7 @@ def _book(
     credits, day = [one.credit for one in received], local_date(now, limits.zone)
     records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
     to_accounts, to_all = _read_granted(connection, credits, day)
-    replacements = find_replacements(connection, credits, now)
+    replacements, deadlines = find_replacements(connection, credits, now), read_deadlines(connection, credits)
     results: list[BookingResult] = []
     balances: list[CreditBalance] = []
     new: list[_Checked] = []
@@ -382,14 +384,15 @@ def _book(
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
-            values = _entry_values(credit, now) | read_conditions(credit)
+            conditions = keep_deadline(credit, deadlines[credit.subscription], limits.zone)
+            values = _entry_values(credit, now) | conditions
             before = next(iter(compute_balances(of_credit)), None)
             was_declined = credit.credit in replacements or (before and before.decline_reason)
             if (was_declined and credit.amount > 0) or (before and before.review == "declined"):
                 review = review if review == "unpromised" else "declined"
             of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
-            new.append((one, check, review))
+            new.append((one, check, conditions, review))
             waits_for_release = (is_held or review) and credit.amount > 0 and not balances[-1].is_unclaimed
             results.append("held" if waits_for_release else "booked")
     _store_credits(connection, new, now, day)
@@ -541,14 +544,16 @@ def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant
             "granted_to_account": check.granted.account,
             "granted_to_all": check.granted.all_accounts,
         }
-        for (one, check, _), key in zip(new, keys, strict=True)
+        for (one, check, *_), key in zip(new, keys, strict=True)
     ]
     insert_all(connection, limit_checks, checks)
     conditions = [
         {"entry": sequences[key], **values}
-        for (one, *_), key in zip(new, keys, strict=True)
-        if (values := read_conditions(one.credit))
+        for (_, _, values, _), key in zip(new, keys, strict=True)
+        if values
     ]
     insert_all(connection, credit_conditions, conditions)
-    reviews = [{"entry": sequences[_unique_keys(one.credit)[1]], "reason": why} for one, _, why in new if why]
+    reviews = [
+        {"entry": sequences[_unique_keys(one.credit)[1]], "reason": why} for one, *_, why in new if why
+    ]
     insert_all(connection, credit_reviews, reviews)

@@ -22,6 +22,7 @@ from garant.client.status.account_month import AccountMonth
 from garant.client.status.monthly_list import MonthlyList
 from garant.client.support.profile import Brand
 from garant.errors import NotFound, Unavailable
+from services.billing.credits.claims.store import list_early_claims
 from services.billing.credits.holds.evidence import read_credit_reviews
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
@@ -32,6 +33,7 @@ from services.billing.statements.credits import add_calculations, list_credits
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.sources import Sources
 from services.billing.statements.vendor_country import find_usable_seller, read_country_and_tax
+from services.billing.subscriptions.products import read_products
 from services.billing.tables import BRANDS, quarantine
 from shared.calendar import local_date, month_of, next_month
 from shared.database import Clock, read_transaction
@@ -49,8 +51,6 @@ class Statement(statements.Statement):
     customer: Customer | None = Field(default=None, exclude=True)
     brand: Brand | None = Field(default=None, exclude=True)
     signed_list: str | None = Field(default=None, exclude=True)
-    target_names: dict[str, str] = Field(default={}, exclude=True)
-    subscription_names: dict[str, str] = Field(default={}, exclude=True)
     severity_names: dict[str, dict[str, str]] = Field(default={}, exclude=True)
     """The vendor's own, by language and severity, as the terms had them at the month's end."""
     ending: set[str] = Field(default=set(), exclude=True)
@@ -120,6 +120,7 @@ def _add_ledger(
         has_unbooked = any(is_for_month(json.decode(one)["period"], month, zone) for one in unbooked.all())
         seller, customer = find_usable_seller(connection, rules), _find_customer(connection, account)
         brand, (country, tax) = BRANDS.read(connection), read_country_and_tax(connection, rules)
+        products, early = read_products(connection, list(ids)), list_early_claims(connection, account)
     mentioned = {one.subscription for one in credits} | {one.subscription for one in figures.late_facts}
     plans = {one.id: one.plan_on(month) for one in known.subscriptions if one.id in mentioned}
     plans |= {one.subscription: one.plan for one in figures.subscriptions}
@@ -147,7 +148,8 @@ def _add_ledger(
         severity_names={one: severities.pick("name", one, default) for one in LANGUAGES},
         signed_list=figures.signed_list,
         target_names=figures.target_names,
-        subscription_names=name_subscriptions(plans, brand.product or brand.company),
+        subscription_names=name_subscriptions(plans, brand.product or brand.company, products),
+        early_claims=[one for one in early if is_for_month(one.period, month, zone)],
         ending={one.id for one in known.subscriptions if one.ends_on},
         country=country,
         tax=tax,

@@ -120,6 +120,12 @@ class CustomerContext(PageContext):
             {one.subscription: one.plan for one in self.own_account.subscriptions} if self.own_account else {}
         )
 
+    @property
+    def products(self) -> dict[str, str]:
+        """The product names of the account's subscriptions, by id."""
+        own = self.own_account.subscriptions if self.own_account else []
+        return {one.subscription: one.product for one in own}
+
     @cached_property
     def target_names(self) -> dict[str, str]:
         """The names of the account's targets, by id. A page that has a month's figures may set this."""
@@ -133,7 +139,9 @@ class CustomerContext(PageContext):
         return self.target_names.get(target, target)
 
     def name_subscription(self, subscription: str) -> str:
-        return name_subscriptions(self.plans, self.vendor.product).get(subscription, subscription)
+        return name_subscriptions(self.plans, self.vendor.product, self.products).get(
+            subscription, subscription
+        )
 
     @property
     def is_signed_in(self) -> bool:

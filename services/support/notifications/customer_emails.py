@@ -88,7 +88,7 @@ def queue_credit_emails(
     if decided_at := max(one.decided_at or 0 for one in news):  # a decision can bring an earlier total back
         key = make_id(f"{key} {decided_at}")
     names = read_subscription_names(
-        connection, email.account, local_date(now, local_zone(connection, settings))
+        connection, email.account, local_date(now, local_zone(connection, settings)), email.products
     )
     queued = 0
     for contact in contacts:

@@ -50,11 +50,13 @@ def read_plan(connection: Connection, subscription: str, day: date) -> str | Non
     return plan_on(plans, day) if plans else None
 
 
-def read_subscription_names(connection: Connection, account: str, day: date) -> dict[str, str]:
-    """What an account's subscriptions are called on `day`, by id."""
+def read_subscription_names(
+    connection: Connection, account: str, day: date, products: dict[str, str] | None = None
+) -> dict[str, str]:
+    """What an account's subscriptions are called on `day`, by id. Only billing knows their `products`."""
     brand, found = read_brand(connection), read_plans(connection, subscriptions.c.account == account)
     plans = {id: plan_on(one, day) for id, one in found.items()}
-    return name_subscriptions(plans, brand.product or brand.company)
+    return name_subscriptions(plans, brand.product or brand.company, products)
 
 
 def read_terms(connection: Connection, subscription: str, day: date) -> Terms:

@@ -67,3 +67,4 @@ class CreditEmail(BaseModel):
     account: AnyId
     credits: list[AnnouncedCredit] = Field(max_length=MOST_CREDITS)
     tax: Tax = Field(default="vat", description="The tax that the amounts do not include")
+    products: dict[str, str] = Field(default={}, description="The product names of subscriptions, by id")

@@ -9,8 +9,9 @@ from fastapi import APIRouter
 from sqlalchemy import Engine, Row
 
 from garant.client.billing.credits import ClaimResponse, CreditResponse
+from garant.client.billing.portal import EarlyClaim
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.claims.store import Claim, list_claims, record_claim
+from services.billing.credits.claims.store import Claim, list_claims, list_early_claims, record_claim
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
@@ -40,5 +41,11 @@ def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) 
         with read_transaction(engine) as connection:
             check_subscription(connection, subscription)
             return list_claims(connection, subscription)
+
+    @routes.get("/accounts/{account}/early-claims")
+    def early_claims(account: AnyId) -> list[EarlyClaim]:
+        """Lists an account's claims that came before their credits, oldest first."""
+        with read_transaction(engine) as connection:
+            return list_early_claims(connection, account)
 
     return routes

@@ -4,6 +4,9 @@ A customer asks about a period or an outage, not about a credit's id. A claim th
 that is granted later, and a credit that replaces the claimed credit. A credit is replaced when a correction
 moves the outage's start, when a change of plan turns monthly credits into a yearly credit, or when a
 different ticket now completes a series of late responses.
+
+A claim that a contact makes for a period before it has a credit also covers the period's outage credits,
+because the contact cannot know which kind of credit an ongoing outage will earn.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from sqlalchemy import Connection, Row, select
 
 from garant.client.author import CONTACT_PREFIX
 from garant.events import CreditDecision
-from garant.time import Instant
+from garant.time import Instant, format_instant
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.email_queue import queue_credits
 from services.billing.credits.events import publish_approved
@@ -48,12 +51,13 @@ def apply_claims(
         recorded[claim.subscription].append(claim)
     outages = {one.subscription for one in waiting if one.cause == "outage"} & recorded.keys()
     ends = _read_outage_ends(connection, outages) if outages else {}
+    zone = accepted_terms(connection).zone if outages else ""
     late = {one.subscription for one in waiting if one.cause == "response"} & recorded.keys()
     series = _read_series(connection, late) if late else {}
     claimed, rows = [], []
     for balance in waiting:
         its = recorded[balance.subscription]
-        if counting := [one for one in its if _counts_for(one, balance, ends, series)]:
+        if counting := [one for one in its if _counts_for(one, balance, ends, series, zone)]:
             first, new = counting[0], replace(balance, claimed=True)
             claimed.append(hold_claim(connection, new, first.author, first.asked_on, now) if review else new)
             rows.append(_accept(first, balance.credit, now))
@@ -82,13 +86,21 @@ def hold_revision(connection: Connection, credit: str, revision: int) -> None:
 
 
 def _counts_for(
-    claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[str, str], series: Mapping[str, set[str]]
+    claim: Row[Any],
+    balance: CreditBalance,
+    outage_ends: Mapping[str, str],
+    series: Mapping[str, set[str]],
+    zone: str,
 ) -> bool:
     _, cause, period = split_credit_id(claim.credit)
     if "response" in (cause, balance.cause):
         return bool(series.get(claim.made_for or claim.credit, set()) & series.get(balance.credit, set()))
     if balance.cause == "outage":
         # Instants are written so that their texts are in the order of time.
+        if (dates := period_dates(period)) and not claim.accepted and claim.author.startswith(CONTACT_PREFIX):
+            start, end = (format_instant(day_start(day, zone)) for day in dates)
+            overlaps = max(start, balance.period) < min(end, outage_ends.get(balance.credit, ""))
+            return overlaps and not balance.is_late(claim.asked_on)
         ends = outage_ends.get(claim.credit, ""), outage_ends.get(balance.credit, "")
         return max(period, balance.period) < min(ends)
     asked_for, granted_for = period_dates(period), period_dates(balance.period)

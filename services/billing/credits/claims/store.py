@@ -9,6 +9,8 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, Row, insert, select
 
+from garant.client.author import CONTACT_PREFIX
+from garant.client.billing.portal import EarlyClaim
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import format_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
@@ -16,10 +18,10 @@ from services.billing.credits.claims.coverage import apply_claims, hold_claim
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
-from services.billing.tables import claims
+from services.billing.tables import claims, subscriptions
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
-from shared.terms.credit_periods import credit_day, period_dates
+from shared.terms.credit_periods import credit_day, period_dates, split_credit_id
 
 
 class Claim(Struct, frozen=True):
@@ -58,6 +60,8 @@ def record_claim(
         today = local_date(now, zone)
         asked_on, period = claim.asked_on or today, claim.credit.rpartition("/")[2]
         balance = next((one for one in _read(connection, subscription) if one.credit == claim.credit), None)
+        if balance and not balance.granted and claim.author.startswith(CONTACT_PREFIX):
+            balance = None  # a withdrawn credit may be granted again, with a later deadline
         if balance is None and (
             claim.credit != f"{subscription}/uptime/{period}" or not period_dates(period)
         ):
@@ -88,7 +92,7 @@ def record_claim(
             )
         )
         balances = _read(connection, subscription)
-        claimed = [one for one in balances if one.credit == claim.credit]
+        claimed = [one for one in balances if balance and one.credit == claim.credit]
         if review:
             claimed = [hold_claim(connection, one, claim.author, asked_on, now) for one in claimed]
         publish_all_approved(connection, claimed + apply_claims(connection, balances, now, review), clock)
@@ -122,3 +126,11 @@ def list_claims(connection: Connection, subscription: str) -> Sequence[Row[Any]]
     """The claims of a subscription, in the order in which they were recorded."""
     c = claims.c
     return connection.execute(select(claims).where(c.subscription == subscription).order_by(c.sequence)).all()
+
+
+def list_early_claims(connection: Connection, account: str) -> list[EarlyClaim]:
+    """The account's claims that came before their credits, the one with the earliest date first."""
+    c, own = claims.c, select(subscriptions.c.subscription).filter_by(account=account)
+    early = select(*c["subscription", "credit", "asked_on"]).where(c.subscription.in_(own), ~c.accepted)
+    rows = connection.execute(early.order_by(c.asked_on, c.sequence))
+    return [EarlyClaim(**one._mapping, period=split_credit_id(one.credit)[2]) for one in rows]

@@ -27,8 +27,9 @@ from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
 from services.billing.statements.wording import name_credit, statement_locale
+from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.state import Subscription
-from services.billing.subscriptions.store import read_subscriptions
+from services.billing.subscriptions.store import list_subscription_ids, read_subscriptions
 from services.billing.tables import credit_queue, sent_statements
 from shared.calendar import day_start, local_date, next_month
 from shared.database import Clock, read_transaction, write_transaction
@@ -121,7 +122,9 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
                 credit.offset = max(min(offsets[one.credit], one.payable), 0)
                 credits.append(credit)
-    return CreditEmail(account=rows[0].account, credits=credits, tax=tax)
+        own = list_subscription_ids(connection, account=rows[0].account) if credits else []
+        products = read_products(connection, own)
+    return CreditEmail(account=rows[0].account, credits=credits, tax=tax, products=products)
 
 
 def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) -> bool:

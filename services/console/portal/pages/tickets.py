@@ -55,7 +55,7 @@ def open_ticket(request: CustomerRequest) -> Response:
             except RequestRefused as refusal:  # an error page would lose the text
                 problem = "ticket_too_many" if refusal.status == 409 else "ticket_not_sent"
                 form.refuse("", problem, address=found.write_to.address)
-    named = list(name_subscriptions(plans, request.vendor.product).items())
+    named = list(name_subscriptions(plans, request.vendor.product, request.products).items())
     return request.render("new_ticket.html", found=found, severities=severities, subscriptions=named)
 
 

@@ -12,7 +12,7 @@ from fastapi.responses import Response
 from msgspec import UNSET, Struct, UnsetType
 from starlette.exceptions import HTTPException
 
-from garant.client.billing.credits import GET_CREDIT_REVIEWS, LIST_CREDITS
+from garant.client.billing.credits import GET_CREDIT_REVIEWS, LIST_CREDITS, LIST_EARLY_CLAIMS
 from garant.client.billing.customers import GET_CUSTOMER
 from garant.client.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
 from garant.client.billing.statements import LIST_STATEMENTS
@@ -123,6 +123,7 @@ def show(request: StaffRequest, account: str) -> Response:
             )
         )
         statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
+        early_claims = _or_empty(billing.call(LIST_EARLY_CLAIMS, account, unless=_MISSING))
         reviews = billing.call(GET_CREDIT_REVIEWS, account, unless=_MISSING)
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
@@ -178,6 +179,7 @@ def show(request: StaffRequest, account: str) -> Response:
         name_period=name_period,
         late_facts=late_facts(),
         credits=credits(),
+        early_claims=early_claims()[::-1][:_SHOWN_MOST],
         invoices=invoices(),
         statements=[
             (request.locale.month(date.fromisoformat(f"{one.month}-01")), one)
