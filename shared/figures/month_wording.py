@@ -1,9 +1,12 @@
-"""Rights to terminate, credits that came to nothing and changed tickets, in words for staff and customers."""
+"""Rights to terminate, claims, zero credits and changed tickets, in words for staff and customers."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
+from datetime import date
+from typing import NamedTuple
 
+from garant.client.billing.portal import EarlyClaim
 from garant.client.status.account_month import (
     SeverityChange,
     SubscriptionMonth,
@@ -78,3 +81,35 @@ def word_exclusion_cost(month: SubscriptionMonth, language: Language) -> str:
     text = locale.text(key, period=name_period(cost.period, locale), old=old, new=new)
     is_doubted = any(one and one.is_under_review for one in (judged, *month.outages))
     return f"{text} {locale.text('under_review')}." if is_doubted else text
+
+
+def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], language: Language) -> str:
+    """Says that the targets are judged alone, and which of them decides if any had downtime."""
+    locale, target = late_locale(language), month.deciding_target or ""
+    if not any(one.down_ms for one in month.by_target.values()):
+        return locale.text("each_alone")
+    key = "each_decides_so_far" if month.by_target[target].met is None else "each_decides"
+    return f"{locale.text('each_alone')} {locale.text(key, target=names.get(target, target))}"
+
+
+class ClaimNote(NamedTuple):
+    text: str
+    can_claim: bool
+
+
+def word_early_claim(
+    month: SubscriptionMonth,
+    claims: Sequence[EarlyClaim],
+    granted: Collection[str],
+    today: date,
+    language: Language,
+) -> ClaimNote | None:
+    """The deadline of a period that has no credit yet, or the receipt for its claim. None if there is nothing
+    to claim, or if the period's credit is among the ids in `granted` and so states its own deadline."""
+    if month.claim is None or (credit := f"{month.subscription}/uptime/{month.claim.period}") in granted:
+        return None
+    locale, until = late_locale(language), month.claim.until or date.max
+    asked_on = next((one.asked_on for one in claims if one.credit == credit and one.asked_on <= until), None)
+    key = "recorded" if asked_on else "over" if today > until else "open" if month.claim.until else "any_time"
+    period, day = name_period(month.claim.period, locale), locale.day(asked_on or until)
+    return ClaimNote(locale.text(f"early_claim_{key}", period=period, day=day), key in ("open", "any_time"))

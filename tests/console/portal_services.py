@@ -180,10 +180,10 @@ def _fill_support(inbox):
 
 
 @contextmanager
-def portal_services(folder, target_names=None, **support_settings):
+def portal_services(folder, target_names=None, story=None, **support_settings):
     """The three services run, and the environment names them. Yields the `story`, the `clock`, `billing`,
     support's `inbox` (with its `engine`), and the `apis` by name."""
-    story, clock, rules = write_story(), SetClock(), rules_with_seller(folder)
+    story, clock, rules = story or write_story(), SetClock(), rules_with_seller(folder)
     clock.now = instant(NOW)
     with ExitStack() as stack:
         environment = stack.enter_context(pytest.MonkeyPatch.context())

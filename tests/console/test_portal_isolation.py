@@ -34,6 +34,7 @@ from tests.waiting import eventually
 PAGES = {
     "GET /": "account",
     "GET /months/{month}": "month",
+    "POST /months/{month}/claims/{subscription}": "subscription",
     "GET /incidents/{incident}": "incident",
     "GET /tickets": "account",
     "GET /tickets/{ticket}": "ticket",
@@ -67,6 +68,7 @@ APIS = {
         "GET /credits": "account",
         "GET /credits/{credit}": "credit",
         "POST /credits/{credit}/claim": "credit",
+        "POST /early-claims/{credit}": "credit",
         "GET /credit-reviews": "account",
         "GET /statements": "account",
         "GET /statements/{month}": "month",
@@ -148,6 +150,7 @@ def read_ids(account):
     found = {
         "account": [{}],
         "month": [{"month": "2026-11"}],
+        "subscription": [{"month": "2026-11", "subscription": "S-3" if account == "A-1" else "S-2"}],
         "ticket": [{"ticket": one} for one in tickets],
         "file": [
             {"ticket": ticket, "email": email["id"], "number": file["number"]}

@@ -22,9 +22,12 @@ from garant.client.status.late_facts import LateFact
 from garant.money import format_amount
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
+from shared.calendar import local_date
 from shared.figures.late_wording import is_harmless, late_locale, word_late_fact
 from shared.figures.month_wording import (
     name_period,
+    word_deciding_target,
+    word_early_claim,
     word_exclusion_cost,
     word_termination,
     word_ticket_changes,
@@ -157,7 +160,7 @@ class _Writer:
                 notes.append(self._text("no_promise", subscription=title))
                 continue
             targets = self._targets(one.targets)
-            name = Cell(title, "" if targets == title else targets)
+            name = Cell(title, "" if targets == title or one.by_target else targets)
             if (longer := one.year or one.quarter) is None:
                 rows.append([name, Cell(locale.month(month)), *self._figures(one.uptime)])
             else:
@@ -168,10 +171,18 @@ class _Writer:
                     name_period(longer.period, locale), self._text("until_month_end") if is_partial else ""
                 )
                 rows.append([Cell(title), period, *self._figures(longer)])
-            judged = longer or one.uptime
-            whose = f"{title}, {name_period(longer.period, locale)}" if longer else title
+            explained = [] if one.by_target else [(title, longer or one.uptime)]
+            for target, uptime in one.by_target.items():
+                name = Cell(f"– {self._targets([target])}")
+                rows.append([name, Cell(name_period(uptime.period, locale)), *self._figures(uptime)])
+                explained.append((f"{title}, {self._targets([target])}", uptime))
+            if one.by_target:
+                rule = word_deciding_target(one, self._statement.target_names, locale.language)
+                notes.append(f"{title}{self._text('colon')}{rule}")
+            when = f", {name_period(longer.period, locale)}" if longer else ""
             notes += [
-                self._text(key, subscription=whose, time=locale.duration(ms))
+                self._text(key, subscription=whose + when, time=locale.duration(ms))
+                for whose, judged in explained
                 for key, ms in (
                     ("excluded", judged.excluded_ms - judged.exclusions_ms),
                     ("exclusions", judged.exclusions_ms),
@@ -214,13 +225,19 @@ class _Writer:
         notes = [self._text("unbooked")] if statement.has_unbooked_credit else []
         if not own and not notes:
             notes.append(self._text("no_credits_yet" if statement.provisional else "no_credits"))
+        granted, can_claim = {one.credit for one in statement.credits if one.total}, "claimable" in outcomes
+        today, language = local_date(statement.as_of, statement.zone), self._locale.language
         for month in statement.subscriptions:
-            if cost := word_exclusion_cost(month, self._locale.language):
-                notes.append(f"{self._name(month.subscription)}{self._text('colon')}{cost}")
+            whose = f"{self._name(month.subscription)}{self._text('colon')}"
+            if claim := word_early_claim(month, statement.early_claims, granted, today, language):
+                notes.append(whose + claim.text)
+                can_claim |= claim.can_claim
+            if cost := word_exclusion_cost(month, language):
+                notes.append(whose + cost)
         parts = [Part("", columns, own, notes)]
         parts += [Part(self._text("other_credits"), columns, others)] if others else []
         last_notes = {
-            "how_to_claim": "claimable" in outcomes,
+            "how_to_claim": can_claim,
             "review": any(one.is_under_review for one in statement.credits),
             f"without_{statement.tax}": bool(statement.credits) and statement.tax != "none",
         }
@@ -240,6 +257,7 @@ class _Writer:
                 amount=locale.money(format_amount(abs(one.amount)), currency),
             )
             for one in credit.revisions
+            if one.amount  # a revision of 0 only changes conditions, such as the claim deadline
         ]
         return [
             Cell(name, " · ".join(filter(None, (self._name(credit.subscription), how)))),

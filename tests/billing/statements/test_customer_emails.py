@@ -21,6 +21,7 @@ from services.billing.credits.email_queue import queue_credits
 from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
 from services.billing.runtime.clock_jumps import check_clock
 from services.billing.statements.emails import jobs as sender
+from services.billing.subscriptions.products import store_products
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BRANDS, email_switches
 from services.billing.transfers.jobs import _offset_credits
@@ -373,7 +374,9 @@ def test_an_upgrade_leaves_both_off(tmp_path):
         assert billing.read(read_switches) == {}
 
 
-async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post):
+@pytest.mark.parametrize("own", ["", "Maps"])
+async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post, own):
+    post.in_billing(store_products, {"S-1": own})
     profile = {"product": "Longhorn", "country": "US"}
     assert post.services.support_http.patch("/profile", json=profile).is_success
     BRANDS.save(post.billing.engine, Brand(**profile))
@@ -386,7 +389,7 @@ async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post):
 
     text = await post.text()
 
-    assert "Subscription: Longhorn Amount" in text
+    assert f"Subscription: {own or 'Longhorn'} Amount" in text
     assert "VAT" not in text
 
 

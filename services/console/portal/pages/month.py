@@ -12,7 +12,7 @@ from starlette.exceptions import HTTPException
 
 from garant.client import RequestRefused
 from garant.client.billing.credits import GET_OWN_REVIEWS
-from garant.client.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS
+from garant.client.billing.portal import CLAIM_OWN_PERIOD, GET_OWN_ACCOUNT, LIST_OWN_CREDITS
 from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
 from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
@@ -20,8 +20,10 @@ from services.console.portal.customer_request import CustomerContext, CustomerRe
 from services.console.portal.pages.incidents import explains, read_incidents
 from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import month_of, period_containing
+from shared.figures.month_wording import word_deciding_target, word_early_claim
 from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import is_for_month, period_dates
+from shared.web.refusals import ignore_refusal
 
 ROUTES = APIRouter()
 
@@ -36,6 +38,22 @@ def show_present(request: CustomerRequest) -> Response:
 @ROUTES.get("/months/{month}")
 def show_month(request: CustomerRequest, month: MonthName) -> Response:
     return _render(request, date.fromisoformat(f"{month}-01"))
+
+
+@ROUTES.post("/months/{month}/claims/{subscription:path}")
+def claim_period(request: CustomerRequest, month: MonthName, subscription: str) -> Response:
+    """Claims the credit that the month's uptime period may earn. Billing records one claim for it."""
+    figures = ask_status(request, GET_PORTAL_MONTH, month)
+    deadlines = {one.subscription: one.claim for one in figures.subscriptions} if figures else {}
+    if subscription not in deadlines:
+        raise HTTPException(404)
+    address = "/" if month == f"{request.today:%Y-%m}" else f"/months/{month}"
+    if (claim := deadlines[subscription]) and request.today <= (claim.until or date.max):
+        with ignore_refusal(409):
+            ids = request.own_ids(f"{subscription}/uptime/{claim.period}")
+            request.billing.call(CLAIM_OWN_PERIOD, *ids, body={"contact": request.contact.contact})
+            return request.redirect(address, request.locale.text("claim_received"))
+    return request.redirect(address)  # the page says that the last day is over
 
 
 def read_own_month(request: CustomerContext, month: str) -> AccountMonth | None:
@@ -68,6 +86,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     news = read_incidents(request, month, figures) if figures else None
     incidents = news.incidents if news else []
     open_incidents = [one for one in incidents if is_present and one.resolved_at is None]
+    granted, language = {one.credit for one in credits if one.granted != "0.00"}, request.locale.language
     return request.render(
         "month.html",
         month=month,
@@ -86,6 +105,12 @@ def _render(request: CustomerContext, month: date) -> Response:
         tickets=read_tickets(request, _list_ticket_ids(responses, figures)),
         credits=[one for one in credits if is_for_month(one.period, month, request.zone)],
         claimable=[one for one in credits if one.status == "claimable" and is_present],
+        claim_notes={
+            one.subscription: word_early_claim(one, account.early_claims, granted, today, language)
+            for one in (figures.subscriptions if figures else ())
+            if account
+        },
+        word_deciding_target=word_deciding_target,
         format_amount=format_amount,
         downtime=format_downtime,
         is_inside=lambda length: month < period_containing(month, length).months[-1],
