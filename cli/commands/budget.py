@@ -103,7 +103,7 @@ def _print_subscriptions(budgets: list[Budget], shows_all: bool) -> None:
     print_table(
         budgets if shows_all else budgets[:_SHOWN_MOST],
         account=lambda row: row.account,
-        subscription=lambda row: row.subscription,
+        subscription=lambda row: f"{row.subscription} ({row.target})" if row.target else row.subscription,
         period=lambda row: row.period,
         allowed=lambda row: format_downtime(row.allowed_ms),
         used=lambda row: f"{row.used_percent}%",
@@ -123,6 +123,8 @@ def _print_account(budgets: list[Budget]) -> None:
 
 def _describe(row: Budget) -> Iterator[str]:
     yield f"{row.subscription}, {row.period}: {row.target_percent}% promised"
+    if row.target:
+        yield f"Each target has its own budget. This is the budget of {row.target}."
     allowed, used = format_downtime(row.allowed_ms), format_downtime(row.used_ms)
     if row.is_missed:
         yield f"Breached: {used} down, {allowed} allowed."

@@ -46,6 +46,20 @@ def test_all_customers_of_a_server_make_one_alert_at_half_and_one_at_nine_tenths
     assert here.alerts(60, "budget") == []
 
 
+def test_targets_that_are_judged_alone_alert_for_their_own_budgets(engine):
+    terms = publish(promise(uptime(targets="worst")))
+    here = Installation(engine, terms, started(targets=["app", "db"]), targets=("app", "db"))
+    for target in here.targets:
+        here.down(target)
+        assert here.alerts(21, "budget") == []
+        (half,) = here.alerts(1, "budget")
+        assert half.title == "Half of the error budget used: A-1"
+        assert words(half).startswith(f"Caused by: {target}\n")
+        assert here.alerts(8, "budget") == []
+        here.up(target)
+        assert here.alerts(60, "budget") == []
+
+
 def test_an_excluded_outage_alerts_only_for_the_customers_for_whom_it_counts(engine):
     here = Installation(engine, started(), started("S-2", "A-2"))
     here.down()

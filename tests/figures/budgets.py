@@ -5,11 +5,18 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from garant.errors import NotFound, Unavailable
+from garant.events import UsageCharged
+from garant.money import parse_amount
 from services.sla.figures.budget_book import BudgetBook
+from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.periods import has_window
+from services.sla.projections.promises.worst_target import target_views
 from services.status.figures.budget_api import account_budget_routes, budget_routes
+from shared.terms.credit_periods import read_period
 from shared.web.api import answer_errors, new_api
 from tests.figures.replicas import replica_of
-from tests.sla.story import Story, observed, started, state
+from tests.sla.story import Story, instant, observed, started, state
 
 
 def tight_november():
@@ -43,6 +50,21 @@ class ServedBudgets:
         for offset, entry in enumerate(self.story.entries):
             self.replica.apply(0, offset, entry)
         self.book.update(self.story.now)
+
+
+def charged(month, amount, at, subscription="S-1"):
+    return UsageCharged("A-1", subscription, month, parse_amount(amount), instant(at))
+
+
+def closed_by_target(story, budget):
+    """The figures with which the projection has closed the budget's period, for each target by itself."""
+    history, months, found = story.projection.history, read_period(budget.period).months, {}
+    view = SubscriptionView(history.subscriptions[budget.subscription], history.targets, history.terms)
+    for name, own in target_views(view, months[0]).items():
+        last = max(month for month in months if has_window(own, month))
+        figures, _ = findings_since(own, 0, story.now)[2].of_month(own, last)
+        found[name] = figures.longer or figures
+    return found
 
 
 def mistyped_target():

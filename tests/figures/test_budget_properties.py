@@ -10,10 +10,12 @@ import pytest
 from msgspec.structs import replace
 
 from garant import events
+from garant.money import Amount
 from garant.terms import (
     BUILT_IN,
     Blocks,
     Cap,
+    Claim,
     CreditTerms,
     Exact,
     LateCredit,
@@ -34,6 +36,7 @@ from services.sla.figures.budgets import budget_of
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.measures.standing_windows import time_in_windows
 from tests.effort import tries
+from tests.figures.budgets import charged, closed_by_target
 from tests.figures.exclusions import excluded, withdrawn
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state
@@ -98,8 +101,13 @@ def random_terms(rng, form):
         caps = tuple(Cap(per, Decimal(rng.choice([1, 4, 12]))) for per in scopes)
         credits = replace(credits, caps=caps, minimum=Decimal(rng.choice([0, 0, 200])))
     base, gold = (random_promise(rng, outage is None and rng.random() < 0.6) for _ in range(2))
-    if form == 4:
+    if form >= 4:
         base, gold = with_fourth_form(rng, base), with_fourth_form(rng, gold)
+    if form == 5:
+        outage, base = None, replace(base, targets="worst")
+        gold = replace(gold, targets=rng.choice(["together", "worst"]))
+        claim = rng.choice([None, Claim(within_months=2), Claim(30, runs_from="outage")])
+        credits = replace(credits, claim=claim)
     base = replace(base, close_after_hours=rng.choice([6, 6, 480]))
     support = replace(
         BUILT_IN.support, late_credit=LateCredit(Decimal(1), every_minutes=rng.choice([None, 480]))
@@ -146,13 +154,22 @@ def random_subscription(rng, name):
     ]
 
 
+def random_usage(rng, now, name):
+    month = rng.choice(["2026-09", "2026-10", "2026-11", "2026-11", "2026-12"])
+    return charged(month, rng.choice(["0.00", "310.00", "48000.00"]), now, name)
+
+
 def random_story(rng, form, subscriptions=1):
     """It ends on some day of November, at times in an outage of "app"."""
     now = NOVEMBER + rng.randrange(7 * DAY, 29 * DAY)
     story = Story().at(BEGINNING)
     story.record(publish(random_terms(rng, form)), *(state(BEGINNING, "up", target) for target in TARGETS))
     for number in range(subscriptions):
-        story.record(*random_subscription(rng, f"S-{number + 1}"))
+        start, *changes = random_subscription(rng, name := f"S-{number + 1}")
+        if form == 5:
+            start = replace(start, price=rng.choice([start.price, start.price, Amount(0)]))
+            changes += [random_usage(rng, BEGINNING, name) for _ in range(rng.randrange(3))]
+        story.record(start, *changes)
     lengths = [MINUTE, 4 * MINUTE, 20 * MINUTE, 3 * HOUR]
     starts = [rng.randrange(BEGINNING + 1, now - DAY) for _ in range(rng.randrange(5))]
     for number, begins in enumerate(sorted(starts + [NOVEMBER - 2 * MINUTE] * (rng.random() < 0.3))):
@@ -198,6 +215,10 @@ def close_after(story, budget, until):
         "2026-11": (NOVEMBER, [each for each in closes if each.month == "2026-11"]),
     }[budget.period]
     figures = [each for each in judged if each][-1]
+    if budget.target:
+        by_target = closed_by_target(future, budget)
+        is_met = all(each.met is not False for each in by_target.values())
+        figures = replace(by_target[budget.target], met=is_met)
     credits = {each.credit: each for each in future.emitted if isinstance(each, events.CreditGranted)}
     return figures, sum(
         each.total
@@ -228,7 +249,7 @@ def first_instant(story, budget, further_ms):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(tries(6)))
-@pytest.mark.parametrize("form", [3, 4])
+@pytest.mark.parametrize("form", [3, 4, 5])
 def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(form, seed):
     rng, breaches = random.Random(seed), 0
     for _ in range(30):
@@ -256,7 +277,7 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(tries(6)))
-@pytest.mark.parametrize("form", [3, 4])
+@pytest.mark.parametrize("form", [3, 4, 5])
 def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form, seed):
     rng = random.Random(seed)
     story, replica = random_story(rng, form, subscriptions=12), JournalReplica()
@@ -285,6 +306,7 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form
             [cancelled("2026-12-15", name)],
             [publish(random_terms(rng, form), f"t{step}", "2027-01-01")],
             random_subscription(rng, f"T-{step}"),
+            *([random_usage(rng, now, name)] for _ in range(4 * (form == 5))),
         ]
         story.record(*rng.choice(happenings))
         if rng.random() < 0.8:
@@ -292,7 +314,7 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(form
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("form", [3, 4])
+@pytest.mark.parametrize("form", [3, 4, 5])
 def test_the_cost_of_exclusions_is_what_the_period_closes_with_and_without_them(form):
     rng, costly = random.Random(form), 0
     for _ in range(tries(200)):

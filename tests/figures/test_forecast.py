@@ -21,9 +21,11 @@ from services.sla.projections.measures.availability import SubscriptionView
 from shared import calendar
 from shared.terms.credit_periods import period_dates, period_length
 from tests.effort import tries
+from tests.figures.budgets import closed_by_target
 from tests.oracle import random_histories, random_plan_histories, random_v3_histories, random_v4_histories
 from tests.oracle.random_exclusions import add_exclusions
 from tests.oracle.random_terms import ZONES
+from tests.oracle.random_v5_histories import v5_history
 from tests.sla.other_terms import promise, subscribed, uptime
 from tests.sla.story import Story, changed, instant, state
 
@@ -45,21 +47,31 @@ OBSERVED_UNTIL = {
 def random_story(form, seed):
     """A random history up to a random instant. Consecutive seeds go through the months of the year."""
     rng = Random(f"forecast {form} {seed}")
+    if form == 5:
+        lines = v5_history(seed)
+        now = parse_instant(rng.choice(lines)["recorded_at"]) + rng.choice((0, rng.randrange(9 * DAY)))
+        return story_until(lines, now, random_histories.TARGETS, rng)
     zone = "Europe/Zurich" if form == 1 else rng.choice(list(ZONES))
     around = date(rng.choice((2024, 2026)), seed % 12 + 1, 1)
     builder = random_histories.HistoryBuilder(rng, zone, [around] * 20, months=(2, 3, 3, 7))
     ADD_TERMS[form](builder)
     random_v3_histories.add_outages_counts_and_tickets(builder)
-    story, now = Story(), rng.choice((builder.instant(), rng.randrange(builder.start, builder.end)))
+    now = rng.choice((builder.instant(), rng.randrange(builder.start, builder.end)))
     recorded = sorted(builder.recorded, key=lambda recorded: recorded[0])
     lines = [{"recorded_at": format_instant(at), "event": event} for at, event in recorded]
-    for line in add_exclusions(lines, Random(seed)) if seed % 5 < 3 else lines:
+    lines = add_exclusions(lines, Random(seed)) if seed % 5 < 3 else lines
+    return story_until(lines, now, builder.targets, rng)
+
+
+def story_until(lines, now, targets, rng):
+    story = Story()
+    for line in lines:
         at, event = parse_instant(line["recorded_at"]), line["event"]
         field = OBSERVED_UNTIL.get(event["type"])
         if at <= now and not (field and parse_instant(event[field]) > now):
             story.at(at).record(json.dumps(event).encode())
     story.pass_time(now)
-    for target in builder.targets:
+    for target in targets:
         if rng.random() < 0.9:
             since = now - rng.randrange(1, rng.choice((5 * MINUTE, HOUR, 2 * DAY)))
             story.record(state(since, rng.choice(("up", "up", "down")), target))
@@ -86,6 +98,9 @@ def outcome(story, budget):
     months = {event.month: event for event in own if isinstance(event, events.MonthClosed)}
     last = months[max(name for name in months if name < f"{end:%Y-%m}" and months[name].window_ms)]
     figures = last.year or last.quarter or last
+    if budget.target:
+        figures = (by_target := closed_by_target(story, budget))[budget.target]
+        assert budget.is_missed == any(each.met is False for each in by_target.values())
     subscription = history.subscriptions[budget.subscription]
     promised = history.terms.on(max(first, subscription.starts_on)).terms.for_plan(budget.plan).uptime
     is_subtracted = promised.maintenance.excluded and not promised.maintenance.counts_as_up
@@ -117,7 +132,13 @@ def check_forecasts(story, note=""):
 
 @pytest.mark.parametrize(
     ("form", "lengths"),
-    [(1, {"month"}), (2, {"month", "quarter"}), (3, {"month", "quarter"}), (4, {"month", "quarter", "year"})],
+    [
+        (1, {"month"}),
+        (2, {"month", "quarter"}),
+        (3, {"month", "quarter"}),
+        (4, {"month", "quarter", "year"}),
+        (5, {"month", "quarter", "year"}),
+    ],
 )
 def test_a_period_closes_as_its_budget_showed_if_nothing_else_happens(form, lengths):
     budgets = []
@@ -126,6 +147,7 @@ def test_a_period_closes_as_its_budget_showed_if_nothing_else_happens(form, leng
     verdicts = {(period_length(budget.period), budget.is_missed) for budget in budgets}
     assert verdicts == {(length, is_missed) for length in lengths for is_missed in (False, True)}
     assert sum(budget.expected_credit > 0 for budget in budgets) > 10
+    assert any(budget.target and budget.expected_credit for budget in budgets) == (form == 5)
 
 
 def test_a_month_that_closes_after_the_present_one_uses_the_cap_first():

@@ -122,6 +122,12 @@ class Budget(Figures):
         "can deduct",
     )
     is_excluded: bool = Field(default=False, description="Whether an exclusion covers the current downtime")
+    target: str | None = Field(
+        default=None,
+        description="If each target has its own budget (`uptime.targets: worst`), the target whose allowed, "
+        "used and remaining time is given: one that has missed the promise, or else one that is down, or "
+        "else the one with the lowest uptime. Credits and the time until a breach consider all targets",
+    )
 
     @property
     def is_down(self) -> bool:

@@ -65,10 +65,10 @@ class BudgetWording:
         return "warn" if one.unmeasured_targets or one.used_percent >= TIGHT["used_percent"] else ""
 
     def left(self, budget: Budget) -> str:
-        allowed = self.time(budget.allowed_ms)
+        allowed, name = self.time(budget.allowed_ms), f"{budget.target} · " if budget.target else ""
         if budget.is_missed:
-            return self.text("over", used=self.time(budget.used_ms), allowed=allowed)
-        return self.text("left_of", left=self.time(budget.left_ms), allowed=allowed)
+            return name + self.text("over", used=self.time(budget.used_ms), allowed=allowed)
+        return name + self.text("left_of", left=self.time(budget.left_ms), allowed=allowed)
 
     def costs(self, budget: Budget) -> Iterator[str]:
         """Sentences about the money."""

@@ -39,7 +39,12 @@ _ABOUT_A_TARGET = (
     events.MaintenanceAnnounced,
     events.MaintenanceCancelled,
 )
-_ABOUT_A_SUBSCRIPTION = (events.SubscriptionStarted, events.SubscriptionChanged, events.SubscriptionCancelled)
+_ABOUT_A_SUBSCRIPTION = (
+    events.SubscriptionStarted,
+    events.SubscriptionChanged,
+    events.SubscriptionCancelled,
+    events.UsageCharged,
+)
 _USING_CAPS = (events.CreditGranted, events.ResponseMissed, events.ResponseMet)
 
 

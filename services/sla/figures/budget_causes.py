@@ -34,7 +34,7 @@ def _sum_up_unused(groups: tuple[BudgetGroup, ...]) -> BudgetCause:
 
 def _sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
     time_budgets = {group.time_budget for group in groups}
-    down = [group for group in groups if group.is_down]
+    down = [group for group in groups if group.is_down and group.cause in group.down_targets]
     return BudgetCause(
         target=groups[0].cause,
         periods=sorted({each.period for each in time_budgets}),

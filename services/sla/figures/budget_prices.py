@@ -36,7 +36,8 @@ class Payer(Struct, frozen=True, gc=False):
     currency: str
     factor: int
     rates: tuple[Hashable, ...]
-    """Equal for payers whose units have the same daily rates. It begins with the prices if they change."""
+    """Equal for payers whose units have the same daily rates. It begins with the prices if they change or
+    have usage fees added."""
     source: SubscriptionHistory
     is_limited: bool = False
     """Whether a cap or a minimum can lower its credits. It then shares its `rates` with nobody."""
@@ -47,7 +48,8 @@ class Payer(Struct, frozen=True, gc=False):
 
     @property
     def unit(self) -> SubscriptionHistory:
-        """The subscription at a price of one hundredth, unless that changes. Read it within `reading`."""
+        """The subscription at a price of one hundredth, unless `rates` has its prices. Read it within
+        `reading`."""
         return self.source if self.rates[0] else replace(self.source, prices=ByDate([date.min], [Amount(1)]))
 
     def total(self, credits: UnitCredits) -> int:
@@ -74,9 +76,14 @@ def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> 
         day = following
     prices = subscription.prices
     changes = [each for each in zip(prices.days, prices.values, strict=True) if first < each[0] < end]
-    own = (prices.on(first), *changes) if changes else None
+    usage = subscription.usage and frozenset(
+        (month, each.amount)
+        for month, each in subscription.usage.items()
+        if calendar.month_of(first) <= month < end
+    )
+    own = (prices.on(first), *changes, usage or None) if changes or usage else None
     ids = subscription.account, subscription.subscription, subscription.currency
-    factor = 1 if changes else prices.on(first)
+    factor = 1 if own else prices.on(first)
     return Payer(*ids, factor, (own, subscription.term_months, *lengths), subscription)
 
 

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Iterable, Sequence
 from datetime import date
 from decimal import Decimal
+from fractions import Fraction
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from garant.terms import Blocks, Exact, PerDay, Tiers, UptimeTerms
 from garant.time import HOUR, MINUTE
 from services.sla.figures.consequences import period_key
 from services.sla.projections.engine.findings import count_outages
-from services.sla.projections.measures.availability import DOWN_STATES, Span, SubscriptionView
+from services.sla.projections.measures.availability import DOWN_STATES, Availability, Span, SubscriptionView
 from services.sla.projections.measures.credit_amounts import CreditAmount, DownSpan, clip, total_ms
 from services.sla.projections.measures.credit_keys import CreditKey, outage_key
 from services.sla.projections.measures.periods import period_bounds
@@ -44,6 +47,13 @@ class Closing(Struct, frozen=True):
     """Those that touch the period and earn a credit of their own."""
     spans: list[Span] = []
     """The availability as the terms count it. Only the closing without further downtime keeps it."""
+    by_target: Sequence[Closing] = ()
+    """Under `uptime.targets: worst`, the closing of each target. The other fields describe one of them."""
+
+    @property
+    def down_share(self) -> Fraction:
+        """The downtime as a share of the measured time; -1 if no time is measured."""
+        return Fraction(total_ms(self.down_spans), self.measured_ms) if self.measured_ms else Fraction(-1)
 
     def allowed_ms(self, percent: Decimal) -> int:
         """The most downtime with which the uptime is not below `percent`."""
@@ -56,14 +66,24 @@ class Closing(Struct, frozen=True):
     def credits_by_key(self, view: SubscriptionView) -> dict[CreditKey, CreditAmount]:
         """The `credits` in the form that `apply_caps` takes."""
         earned = {outage_key(each[0][0]): outage_credit(view, each) for each in self.long_outages}
-        if self.shortfall:
-            earned[period_key(view, self.month)] = shortfall_credit(view, self.month, self.shortfall)
+        if shortfalls := [each.shortfall for each in self.by_target or [self] if each.shortfall]:
+            earned[period_key(view, self.month)] = _highest_credit(view, self.month, shortfalls)
         return earned
+
+
+def _highest_credit(view: SubscriptionView, month: date, shortfalls: list[Shortfall]) -> CreditAmount:
+    """The highest credit that any of `shortfalls` earns. Amounts are compared before rounding, so the choice
+    also holds for every multiple of the subscription's prices."""
+    credits = [shortfall_credit(view, month, each) for each in shortfalls]
+    return max(credits, key=lambda each: Fraction(each.calculation["exact"])) if credits[1:] else credits[0]
 
 
 class Scenarios:
     """The ways in which the period that closes with `month` can go on from `now`. `up` and `down` are the
     availability if the targets are up from then on, and if they are down."""
+
+    shown = 0
+    """The index in `present.by_target` of the target that `present` describes."""
 
     def __init__(
         self, view: SubscriptionView, month: date, now: int, up: list[Span], down: list[Span]
@@ -78,13 +98,16 @@ class Scenarios:
         """The outage that goes on, or begins now, with all the time that it can still take."""
         self.present = self.closing(now)
 
-    def closing(self, until: int) -> Closing:
+    def closing(self, until: int, long_outages: list[list[DownSpan]] | None = None) -> Closing:
+        """A target that is judged alone needs the `long_outages` of its whole subscription."""
         view = self._view
         spans = join_equal(
             [(begins, min(ends, until), state) for begins, ends, state in self._down if begins < until]
             + [(max(begins, until), ends, state) for begins, ends, state in self._up if ends > until]
         )
         findings = count_outages(view, spans, [each.down_spans for each in find_outages(spans, True)])
+        if long_outages is not None:
+            findings = replace(findings, long_outages=long_outages)
         figures, shortfall = findings.of_month(view, self._month)
         judged = figures.longer or figures
         down = [(begins, ends) for begins, ends, state in findings.spans if state in DOWN_STATES]
@@ -135,8 +158,11 @@ class Scenarios:
         shortest = bisect_left(lengths, True, allowed_ms, key=lambda each: is_enough(exceeding(each)))
         return exceeding(shortest) if shortest in lengths else None
 
-    def next_step(self, missed: Closing) -> Closing | None:
-        """The next outage after that of a `missed` period with which the rule of its credit gives more."""
+    def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
+        """The next outage after that of a `missed` period with which the rule of its credit gives more.
+
+        If `missed` is about another target, `behind_ms` is how much more downtime that target has.
+        """
         rule, until = self.promise.credit, None
         if isinstance(rule, Tiers):
             down_ms = total_ms(missed.down_spans)
@@ -147,12 +173,12 @@ class Scenarios:
         if self.outage and isinstance(rule, PerDay):
             until = self.counts_more_at(rule.longer_than_minutes * MINUTE)
         elif self.outage and isinstance(rule, Exact):
-            until = self.counts_more_at(total_ms(self.outage_until(missed.until)) + HOUR - 1)
+            until = self.counts_more_at(total_ms(self.outage_until(missed.until)) + behind_ms + HOUR - 1)
         elif self.outage and isinstance(rule, Blocks) and missed.shortfall:
             block_ms, so_far = rule.minutes * MINUTE, self.outage_until(missed.until)
             lacking_ms = block_ms - missed.shortfall.calculation["in_blocks_ms"] % block_ms
             counted_ms = total_ms(counted_downtime(self._view, so_far)) if so_far else 0
-            until = self.counts_more_at(counted_ms + lacking_ms - 1)
+            until = self.counts_more_at(counted_ms + behind_ms + lacking_ms - 1)
         return self.closing(until) if until is not None and until > missed.until else None
 
     def outage_until(self, until: int) -> list[DownSpan]:
@@ -169,3 +195,54 @@ class Scenarios:
                 return begins + needed_ms
             needed_ms -= ends - begins
         return None
+
+
+class WorstTargetScenarios(Scenarios):
+    """The scenarios under `uptime.targets: worst`. `targets` has the `up` and `down` of each target alone.
+
+    `present` describes a target that has missed the promise, or else a target that is down, or else the
+    current target with the lowest uptime. Breaches and credits take all targets into account.
+    """
+
+    def __init__(
+        self,
+        view: SubscriptionView,
+        month: date,
+        now: int,
+        up: list[Span],
+        down: list[Span],
+        targets: Sequence[tuple[list[Span], list[Span]]],
+    ) -> None:
+        self._targets = [Scenarios(view, month, now, *spans) for spans in targets]
+        super().__init__(view, month, now, up, down)
+        closings = self.present.by_target
+
+        def urgency(index: int) -> tuple[bool, bool, bool, Fraction]:
+            one = closings[index]
+            states = [state for begins, ends, state in targets[index][0] if begins < now <= ends]
+            is_missed = total_ms(one.down_spans) > one.allowed_ms(self.promise.target_percent)
+            is_current = any(a <= now < b for a, b, state in one.spans if state is not Availability.NO_TARGET)
+            return is_missed, Availability.DOWN in states, is_missed or is_current, one.down_share
+
+        self.shown = max(range(len(closings)), key=urgency)
+        self.present = replace(closings[self.shown], by_target=closings)
+
+    def closing(self, until: int, long_outages: list[list[DownSpan]] | None = None) -> Closing:
+        together = super().closing(until, long_outages)
+        closings = [each.closing(until, together.long_outages) for each in self._targets]
+        return replace(max(closings, key=lambda each: each.down_share), by_target=closings)
+
+    def first_below(self, percent: Decimal) -> Closing | None:
+        return self._earliest(each.first_below(percent) for each in self._targets)
+
+    def next_step(self, missed: Closing, behind_ms: int = 0) -> Closing | None:
+        """A target adds to the credit only once it has overtaken the worst target."""
+        worst = max(missed.by_target, key=lambda each: each.down_share)
+        return self._earliest(
+            each.next_step(worst, behind_ms + max(total_ms(worst.down_spans) - total_ms(own.down_spans), 0))
+            for each, own in zip(self._targets, missed.by_target, strict=True)
+        )
+
+    def _earliest(self, closings: Iterable[Closing | None]) -> Closing | None:
+        until = min((each.until for each in closings if each), default=None)
+        return None if until is None else self.closing(until)

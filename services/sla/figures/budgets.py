@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from datetime import date
 from fractions import Fraction
 from functools import cached_property
+from itertools import chain
 from typing import Any
 
 from msgspec import Struct
@@ -15,7 +16,7 @@ from msgspec.structs import replace
 from garant.client.answer import pydantic_model
 from garant.client.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
 from garant.errors import NotFound
-from garant.events import DowntimeCorrected
+from garant.events import DowntimeCorrected, QuarterFigures
 from garant.events.subscriptions import MAX_PRICE
 from garant.time import Instant
 from services.sla.figures.budget_prices import (
@@ -26,13 +27,14 @@ from services.sla.figures.budget_prices import (
     pending_credits,
     within_caps,
 )
-from services.sla.figures.budget_scenarios import Scenarios
+from services.sla.figures.budget_scenarios import Scenarios, WorstTargetScenarios
 from services.sla.figures.present_timelines import forecast_timeline, lasting_until, measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.findings import findings_since
 from services.sla.projections.engine.history import History
 from services.sla.projections.measures.availability import (
     Availability,
+    Span,
     SubscriptionView,
     availability_between,
     target_periods,
@@ -64,6 +66,7 @@ from services.sla.projections.measures.timeline import (
 from services.sla.projections.promises.caps import granted_totals
 from services.sla.projections.promises.outages import counted_downtime, outage_credit, terms_of_outage
 from services.sla.projections.promises.uptime import figures_between
+from services.sla.projections.promises.worst_target import rank, target_views
 from shared import calendar
 from shared.terms.rules import pays_even_if_met
 
@@ -95,7 +98,7 @@ class TimeBudget:
         self.period = view.period(month).name
         self.starts_at, period_end = period_bounds(view, month)
         self.ends_at = min(period_end, view.window_end)
-        self.present = present
+        self.present, self.shown = present, scenarios.shown
         self.allowed_ms = present.allowed_ms(self.promise.target_percent)
         self.used_ms = total_ms(present.down_spans)
         self.left_ms = max(self.allowed_ms - self.used_ms, 0)
@@ -133,10 +136,16 @@ class TimeBudget:
         self._unit_credits: dict[Hashable, list[list[tuple[CreditKey, CreditAmount, Fraction]]]] = {}
 
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
-        """The period's uptime until `now` (ms); None while nothing is measured."""
-        *_, percent, met = figures_between(
-            self.present.spans, self.starts_at, min(now, self.ends_at), self.promise, self._idle_ms
-        )
+        """The period's uptime until `now` (ms), which is the lowest if targets are judged alone. None
+        while nothing is measured."""
+        bounds = self.starts_at, min(now, self.ends_at)
+        found = [
+            figures_between(each.spans, *bounds, self.promise, self._idle_ms)
+            for each in self.present.by_target or [self.present]
+        ]
+        if found[1:]:
+            found.sort(key=lambda each: rank(0, QuarterFigures(*each), self.promise))
+        *_, percent, met = found[0]
         if percent is None:
             return None
         return CurrentUptime(
@@ -199,7 +208,11 @@ class BudgetGroup:
         unmeasured_targets: Sequence[str] = (),
         failed_at: Mapping[str, int] | None = None,
         is_excluded: bool = False,
+        judged_alone: Sequence[str] = (),
     ) -> None:
+        self.judged_alone = judged_alone
+        """The names of the targets in `Closing.by_target`."""
+        self.target = judged_alone[time_budget.shown] if judged_alone else None
         self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
         self.unmeasured_targets, self.is_excluded = unmeasured_targets, is_excluded
         self.failed_at = failed_at
@@ -211,9 +224,18 @@ class BudgetGroup:
         self.down_targets = [name for name, state in states.items() if state is TimelineState.DOWN]
         self.is_down = bool(self.down_targets) and not is_in_maintenance and not is_excluded
         suspects = self.down_targets if self.is_down else list(+used_by)
+        if self.target and suspects:
+            suspects = [self.target]
         self.cause = min(suspects, key=lambda name: (-used_by[name], name), default=None)
         """The target that is using the budget now, or else has used most of it."""
         self.runs_out_at = time_budget.breach.until - 1 if time_budget.breach and self.down_targets else None
+
+    def left_ms(self, target: str) -> int:
+        """The time left of the budget that a current target uses."""
+        if not self.judged_alone:
+            return self.time_budget.left_ms
+        own = self.time_budget.present.by_target[self.judged_alone.index(target)]
+        return max(own.allowed_ms(self.time_budget.promise.target_percent) - total_ms(own.down_spans), 0)
 
     def budgets(self) -> Iterator[Budget]:
         return map(self.budget, self.payers)
@@ -262,6 +284,7 @@ class BudgetGroup:
             outage=outage,
             failed_requests_ms=time_budget.failed_requests_ms,
             may_lapse=time_budget.forfeits and payer.source.ends_on is not None,
+            target=self.target,
         )
 
     @cached_property
@@ -334,26 +357,38 @@ def compute_budgets(
         for name in subscription.targets.on(today)
     }
     failing = [name for name, state in states.items() if state is TimelineState.DOWN]
+    if (alone := target_views(view, month)) and not failing:
+        # A target that nobody measures has no allowance, so its imagined outage would be a breach at once.
+        failing = [name for name in alone if measurement_overdue_at(timelines[name]) > now]
     falling = rising | {name: _staying_down(rising[name], now, end) for name in failing or rising}
-    up = availability_between(view, start, end)
-    down = availability_between(SubscriptionView(subscription, falling, history.terms), start, end)
+
+    def up_and_down(one: SubscriptionView) -> tuple[list[Span], list[Span]]:
+        fallen = SubscriptionView(one.subscription, falling, history.terms)
+        return availability_between(one, start, end), availability_between(fallen, start, end)
+
+    (up, down), *apart = map(up_and_down, [view, *alone.values()])
     plans = subscription.plans and (*subscription.plans.values, *subscription.plans.days[1:])
-    key = month, len(history.terms.accepted), plans, tuple(up), tuple(down)
+    key = month, len(history.terms.accepted), plans, *map(tuple, chain((up, down), *apart))
     if (time_budget := shared.get(key)) is None:
-        time_budget = shared[key] = TimeBudget(view, month, now, Scenarios(view, month, now, up, down))
+        whole = view, month, now, up, down
+        scenarios = WorstTargetScenarios(*whole, apart) if apart else Scenarios(*whole)
+        time_budget = shared[key] = TimeBudget(view, month, now, scenarios)
     ahead = {name for *_, names in target_periods(view, now, time_budget.ends_at) for name in names}
     unmeasured = sorted(name for name in ahead if measurement_overdue_at(timelines[name]) <= now)
     if not time_budget.present.measured_ms and not unmeasured:
         return None
     present = [state for begins, ends, state in up if begins < now <= ends]
     planned, excused = Availability.EXCLUDED_DOWN in present, Availability.EXCUSED_DOWN in present
-    used_by = _used_by(view, {*time_budget.present.down_spans}.difference(time_budget.failing))
+    shown = [*alone.values()][time_budget.shown] if alone else view
+    used_by = _used_by(shown, {*time_budget.present.down_spans}.difference(time_budget.failing))
     failed_at = {}
     for begins, ends in time_budget.failing:
-        worst = _worst_target(view, begins)
+        worst = _worst_target(shown, begins)
         used_by[worst] += ends - begins
         failed_at[worst] = ends
-    return BudgetGroup(time_budget, payers, states, used_by, planned, unmeasured, failed_at or None, excused)
+    return BudgetGroup(
+        time_budget, payers, states, used_by, planned, unmeasured, failed_at or None, excused, tuple(alone)
+    )
 
 
 def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:

@@ -8,6 +8,7 @@ from garant.client.status.account_month import Consequences, TerminationRight, Z
 from garant.terms import PerDay
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.findings import findings_since
+from services.sla.projections.engine.verdicts import judge_month
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
 from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import (
@@ -55,7 +56,7 @@ def period_key(view: SubscriptionView, month: date) -> CreditKey:
 
 def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditKey, CreditAmount]:
     """The credit, if any, for the period that ends with `month`, before caps and as of `now` (ms)."""
-    _, shortfall = findings_since(view, month_bounds(view, month)[0], now)[2].of_month(view, month)
+    shortfall = judge_month(view, month, now).shortfall
     return {period_key(view, month): shortfall_credit(view, month, shortfall)} if shortfall else {}
 
 

@@ -21,5 +21,5 @@ def find_dependents(
         accounts = {one.account for one in find_affected(replica, wanted, now, now)}
     except Unavailable:
         return None
-    left = (group.time_budget.left_ms for group in groups if not wanted.isdisjoint(group.states))
+    left = (group.left_ms(name) for group in groups for name in group.states if name in wanted)
     return Dependents(customers=len(accounts), least_left_ms=min(left, default=None))
