@@ -8,9 +8,11 @@ from decimal import Decimal
 import pytest
 from fastapi.testclient import TestClient
 
+from garant.client.billing.credits import CreditReviews
 from garant.terms import Blocks, CreditTerms, Exact
 from garant.time import MINUTE
 from services.console.lookups.budgets import BudgetWording
+from services.sla.figures.account_month import subscription_month
 from services.sla.figures.budget_causes import sum_up
 from services.sla.figures.consequences import read_consequences
 from services.sla.figures.report import read_report
@@ -19,11 +21,12 @@ from services.status.alerts.dependents import find_dependents
 from services.status.figures.expected_api import expected_credit_routes
 from services.status.unconfirmed.credits import rest_on_monitors
 from services.status.unconfirmed.downtime import ReportedSpan
+from services.status.unconfirmed.reviews import review_month, without_doubts
 from shared.requests.status.locations import CreditTotal
 from tests.figures.budgets import ServedBudgets, charged
 from tests.figures.test_budget_book import budgets
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
-from tests.sla.story import changed, instant, observed, started, state
+from tests.sla.story import changed, corrected, instant, observed, started, state
 from tests.status.incidents.test_cost import cost_of, outage
 
 APP_FELL, NOW = instant("2026-11-03 10:00"), instant("2026-11-20 12:00")
@@ -122,6 +125,19 @@ def test_an_unconfirmed_outage_holds_no_credit_that_another_target_earns_too(app
     )
     spans = [ReportedSpan("db", NOW - 60 * MINUTE, NOW, ())]
     assert [*rest_on_monitors({0: served.story.projection.history}, spans, [total])] == [is_held]
+
+
+def test_of_two_equal_outages_only_the_unconfirmed_one_and_its_target_are_under_review():
+    served, times = two_outages(1, 60), (NOW - 60 * MINUTE, NOW)
+    served.story.record(corrected(*times, "down", NOW))
+    close(served)
+    history, when = served.story.projection.history, (date(2026, 11, 1), served.story.now)
+    certain = without_doubts(history, "S-1", [ReportedSpan("db", *times, ())], CreditReviews())
+    shown = subscription_month(history, history.subscriptions["S-1"], *when)
+    shown = review_month(history, shown, certain, *when)
+    assert [name for name, each in shown.by_target.items() if each.is_under_review] == ["db"]
+    assert [each.targets for each in shown.outages if each.is_under_review] == [["db"]]
+    assert not shown.uptime.is_under_review
 
 
 def test_usage_reaches_the_budget_the_accrual_and_the_report_of_its_subscription_alone():

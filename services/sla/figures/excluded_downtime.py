@@ -25,7 +25,7 @@ from services.sla.projections.measures.sorted_dict import set_by_key
 from services.sla.projections.measures.subscriptions import ClosedMonth, all_targets
 from services.sla.projections.measures.timeline import NEVER
 from services.sla.projections.promises.outages import Outage, find_outages
-from shared.terms.plans import ByDate
+from services.sla.projections.promises.worst_target import with_only
 
 _MEASURED_DOWN = (*availability.DOWN_STATES, *availability.EXCUSED_STATES, Availability.EXCLUDED_DOWN)
 
@@ -59,10 +59,9 @@ def find_excluded(
 ) -> Iterator[ExcludedDowntime]:
     """Yields each exclusion in force that touches an outage which reaches into [start, end) (ms). With `cut`,
     downtime outside that interval is ignored."""
-    name, targets = view.subscription.subscription, view.subscription.targets
+    name = view.subscription.subscription
     for target in sorted(one for one in all_targets(view.subscription) if view.timeline(one).exclusions):
-        only = [(target,) if target in names else () for names in targets.values]
-        alone = replace(view, subscription=replace(view.subscription, targets=ByDate(targets.days, only)))
+        alone = with_only(view, target)
         since, until = (start, end) if cut else (0, availability.known_until(alone))
         spans = availability.availability_without_limit(alone, since, until)
         runs = ([*run] for is_down, run in groupby(spans, lambda span: span[2] in _MEASURED_DOWN) if is_down)

@@ -99,14 +99,20 @@ def review_month(
     if view is None:
         return shown
     certain = subscription_month(replace(history, targets=view.targets), view.subscription, month, now)
-    outages = {(outage.starts_at, outage.down_ms) for outage in certain.outages}
+
+    def identify(outage: Outage) -> tuple[object, ...]:
+        return outage.starts_at, outage.down_ms, *(outage.targets if shown.by_target else ())
+
+    outages = set(map(identify, certain.outages))
+    # A gap in monitoring for which a credit is held changes only the verdict of the whole period.
+    judged = certain.year or certain.quarter or certain.uptime
+    by_target = certain.by_target | {certain.deciding_target: judged}
     marked = {
         "uptime": _review_uptime(shown.uptime, certain.uptime),
         "quarter": _review_uptime(shown.quarter, certain.quarter),
         "year": _review_uptime(shown.year, certain.year),
-        "outages": [
-            mark_review(outage, (outage.starts_at, outage.down_ms) not in outages) for outage in shown.outages
-        ],
+        "outages": [mark_review(outage, identify(outage) not in outages) for outage in shown.outages],
+        "by_target": {name: _review_uptime(one, by_target[name]) for name, one in shown.by_target.items()},
         "termination": shown.termination and mark_review(shown.termination, certain.termination is None),
     }
     return shown.model_copy(update=marked)
