@@ -67,6 +67,7 @@ app = _Garant(
         },
         "Billing": {
             "subscription": ("cli.commands.subscription:app", "Start, change and end subscriptions."),
+            "usage": ("cli.commands.usage:app", "Enter and list usage fees."),
             "credit": ("cli.commands.credit:app", "View, release and settle credits."),
             "invoice": ("cli.commands.invoice:app", "View, issue and void invoices."),
             "customer": ("cli.commands.customer:app", "Manage customers' billing details."),

@@ -16,6 +16,7 @@ from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
 from garant.choices import COUNTS_WARNING, EXCLUSIONS_WARNING, V2_TERMS_WARNING
+from garant.client.billing.usage import USAGE_NOTE, USAGE_WARNING
 from garant.errors import OperatorError
 from garant.events import (
     ClockAdvanced,
@@ -31,6 +32,7 @@ from garant.events import (
     TargetDeclared,
     TargetStateChanged,
     TermsPublished,
+    UsageCharged,
 )
 from garant.events.codec import Undecodable, decode_event
 from garant.events.count_batches import batch_counts, is_backfill
@@ -95,6 +97,8 @@ def publish_lines(lines: Iterable[bytes]) -> None:
         click.echo(f"warning: {V2_TERMS_WARNING}.", err=True)
     if any(isinstance(one, RequestsCounted) for one in events):
         click.echo(f"warning: {COUNTS_WARNING}.", err=True)
+    if any(isinstance(one, UsageCharged) for one in events):
+        click.echo(f"{USAGE_NOTE}.\nwarning: {USAGE_WARNING}.", err=True)
     settings = connect_kafka()
     if any(isinstance(one, ExclusionEvent) for one in events):
         try:

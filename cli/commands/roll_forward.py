@@ -88,6 +88,8 @@ def show_roll_forward(
             print_rows(lines, ["figure", *sums])
         else:
             click.echo("No credit was open or booked.")
+    if report.missing_usage:
+        click.echo("warning: credits may be too low without usage fees; see `garant usage missing`", err=True)
     if report.is_provisional:
         click.echo("warning: the range is not over, so its figures are provisional", err=True)
     for day, until in ((restore.day, restore.intact_until) for restore in report.restores):

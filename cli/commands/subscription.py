@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
+from operator import attrgetter
 from typing import Any, BinaryIO, Literal
 
 import click
@@ -25,6 +26,7 @@ from garant.client.billing.subscriptions import (
     LIST_QUOTA_WARNINGS,
     LIST_SUBSCRIPTIONS,
     SET_INVOICE_FROM,
+    SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
     SubscriptionResponse,
@@ -95,6 +97,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     metavar="YYYY-MM-DD",
     help="Only invoice terms that start on this date or later.",
 )
+@click.option("--product", help='The name that the customer sees, such as "API".')
 def start_subscription(**subscription: Any) -> None:
     """Start a subscription."""
     plan, starts_on = subscription.get("plan"), subscription["starts_on"]
@@ -157,9 +160,16 @@ def _choose_currency(*, may_be_swiss: bool = True) -> str:
     "values",
     multiple=True,
     metavar="FIELD:TYPED=MEANT",
-    help="Read a value as another, such as plan:Pro=Gold, or plan:Pro= for the base terms; may be repeated.",
+    help="Read a value as another, such as targets:Both=api,shop or plan:Pro=Gold, or plan:Pro= for the base "
+    "terms; may be repeated.",
 )
 @click.option("--date-order", type=click.Choice(["day-first", "month-first"]), help="How 3/1/2026 is read.")
+@click.option(
+    "--amount-separator",
+    "separator",
+    type=click.Choice(["thousands", "decimal"]),
+    help="How 8,000 or 8.000 is read where the currency and your country leave that open.",
+)
 @click.option("--target", "targets", multiple=True, help="For subscriptions without any; may be repeated.")
 @click.option(
     "--targets-from-start", is_flag=True, help="Apply a subscription's first targets from its start."
@@ -184,16 +194,17 @@ def import_subscriptions(
     targets: tuple[str, ...] = (),
     targets_from_start: bool = False,
     prices_from_start: bool = False,
+    separator: Literal["thousands", "decimal"] | None = None,
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
 
     The header names the columns: subscription, account, price, currency, term, starts_on, ends_on,
     deployment, targets, language, invoice_from, name, street, building_number, postal_code, town, state,
-    country, vat_number, reference, email, contacts, and plan if your terms have plans. Map other headers with
-    --column. The price is that of a billing period; amounts such as MRR and ARR are a monthly_price or
-    yearly_price. Without subscription IDs, each account has one subscription, and without accounts, IDs are
-    made from the names. What differs from a known subscription changes today. Columns that the file does not
-    have change nothing. FILE may be - for standard input.
+    country, vat_number, reference, email, contacts, product, and plan if your terms have plans. Map other
+    headers with --column. The price is that of a billing period; amounts such as MRR and ARR are a
+    monthly_price or yearly_price. Without subscription IDs, each account has one subscription per product,
+    and without accounts, IDs are made from the names. What differs from a known subscription changes today.
+    Columns that the file does not have change nothing. FILE may be - for standard input.
 
     Billing periods that began before the import are not invoiced until you decide (`garant invoice waiting`),
     unless invoice_from says otherwise. If a row is refused, the others are imported; the exit status is 1.
@@ -205,8 +216,9 @@ def import_subscriptions(
     from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
     try:
+        data = file.read(MAX_TABLE_BYTES + 1)
         sheet = read_with_mapping(
-            file.read(MAX_TABLE_BYTES + 1), columns, price_per, no_remembered, values, date_order
+            data, columns, price_per, no_remembered, values, date_order, separator, currency
         )
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
@@ -368,6 +380,18 @@ def set_invoice_from(subscription: str, date: str) -> None:
     click.echo(f"{subscription} is invoiced from the first term that starts on or after {date}")
 
 
+@app.command("product")
+@click.argument("subscription")
+@click.argument("name")
+def set_product(subscription: str, name: str) -> None:
+    """Set the product name that the customer sees.
+
+    The name "" removes it. Issued invoices keep the old name.
+    """
+    BILLING.call(SET_PRODUCT, subscription, body={"product": name})
+    _print(BILLING.call(GET_SUBSCRIPTION, subscription))
+
+
 @app.command("quota-warnings")
 @click.argument("subscription")
 @json_option
@@ -394,6 +418,7 @@ def _choose_plan(plan: str | None, no_plan: bool) -> str | None:
 
 def _print(*subscriptions: SubscriptionResponse, as_json: bool = False) -> None:
     plan = {"plan": _describe_plan} if any(map(_describe_plan, subscriptions)) else {}
+    product = {"product": attrgetter("product")} if any(one.product for one in subscriptions) else {}
     print_table(
         subscriptions,
         as_json,
@@ -406,6 +431,7 @@ def _print(*subscriptions: SubscriptionResponse, as_json: bool = False) -> None:
         ends_on=lambda one: one.ends_on,
         targets=lambda one: one.targets,
         **plan,
+        **product,
     )
 
 

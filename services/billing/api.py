@@ -34,6 +34,7 @@ from services.billing.settings import TOKEN
 from services.billing.statements.emails.api import customer_email_routes
 from services.billing.stripe_sync.api import stripe_sync_routes
 from services.billing.subscriptions.api import subscription_routes, taken_id_routes
+from services.billing.subscriptions.usage.api import usage_routes
 from services.billing.tables import activity, credit_notes, invoices, subscriptions
 from services.billing.transfers.batches.api import credit_batch_routes
 from services.billing.transfers.connectors.connector import Connector
@@ -80,6 +81,7 @@ def build_api(
     for routes in (
         batch_routes(api),
         subscription_routes(engine, rules, clock, copy_profile),
+        usage_routes(engine, rules.zone, clock, partitions),
         invoice_routes(engine, rules, clock),
         final_invoice_routes(engine, rules, clock),
         invoice_email_routes(engine, clock),

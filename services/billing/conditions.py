@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from datetime import date
 from weakref import WeakKeyDictionary
 
-from sqlalchemy import Engine, select
+from sqlalchemy import Connection, Engine, func, select
 
 from garant.client.conditions import ConditionCase
 from garant.money import format_amount
 from garant.time import DAY, HOUR
-from services.billing.credits.sums import HELD_CREDITS
+from services.billing.credits.balances import compute_balances, is_deductible
+from services.billing.credits.sums import HELD_CREDITS, read_ledgers
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.write_offs import list_wrongly_lapsed
 from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
+from services.billing.subscriptions.store import read_subscription_pages
+from services.billing.subscriptions.usage.missing import list_missing_usage
 from services.billing.summaries import read_summaries
+from services.billing.tables import ledger_entries, usage_fees
 from services.billing.transfers.batches.store import list_open_batches
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.store import count_to_deduct
@@ -27,6 +32,12 @@ from shared.database import Clock, read_transaction
 
 _MAX_BATCH_OPEN_MS = 3 * DAY
 _CLAIMS = select(HELD_CREDITS.c.entry).filter_by(review="claim")
+_OWED_WITH_USAGE = (
+    select(ledger_entries.c.subscription)
+    .where(ledger_entries.c.subscription.in_(select(usage_fees.c.subscription)))
+    .group_by(ledger_entries.c.subscription)
+    .having(func.sum(ledger_entries.c.amount) > 0)
+)
 _waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
 
 
@@ -55,6 +66,7 @@ def find_conditions(
         cache = _waiting_claims.setdefault(engine, ChangeCache())
         if claims := cache.read(connection, clock(), None, lambda: list(connection.scalars(_CLAIMS))):
             found.append(("claims_waiting", ConditionCase(value=len(claims), stage=max(claims))))
+        found += _find_usage_cases(connection, rules, local_date(clock(), rules.zone))
         outdated, latest_at = count_outdated(connection)
         if outdated:  # staff are told again when others join them, but once an hour at most
             found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))
@@ -72,3 +84,17 @@ def find_conditions(
             if sync.unmapped:
                 found.append(("stripe_unmapped", ConditionCase(value=sum(sync.unmapped.values()))))
     return found
+
+
+def _find_usage_cases(connection: Connection, rules: InvoicingRules, today: date) -> Iterator[Finding]:
+    if missing := list_missing_usage(connection, today):  # staff are told again when a later month joins
+        latest = max(one.month for one in missing)
+        yield "usage_missing", ConditionCase(value=len(missing), stage=int(latest.replace("-", "")))
+    ids = [] if rules.credits_only else connection.scalars(_OWED_WITH_USAGE).all()
+    for page in read_subscription_pages(connection, ids):
+        free = [id for id, one in page.items() if one.runs_on(today) and not one.price_on(today)]
+        for id, ledger in read_ledgers(connection, free).items():
+            for balance in compute_balances(ledger):
+                if balance.open > 0 and is_deductible(balance, *page[id].payer):
+                    owed = f"{balance.currency} {format_amount(balance.open)}"
+                    yield "credit_without_fee", ConditionCase(subject=balance.credit, detail=owed)

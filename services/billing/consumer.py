@@ -1,5 +1,5 @@
-"""Consumes the SLA service's credits, quota warnings and closed months and, where another system issues the
-invoices, what that system publishes about subscriptions.
+"""Consumes the SLA service's credits, quota warnings and closed months, other producers' usage fees and,
+where another system issues the invoices, what that system publishes about subscriptions.
 
 Credits are booked together with their offsets. Other records are stored first, then the topic's offset: after
 a crash between the two they come again and are recognised as repeats. An exception ends the process, because
@@ -30,7 +30,7 @@ from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.subscriptions.closed_months import decode_closed_month
-from services.billing.subscriptions.published import store_published
+from services.billing.subscriptions.published import store_published, store_published_usage
 from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
 from services.billing.tables import MAX_IN_QUERY, positions
 from shared.database import Clock, write_transaction
@@ -67,9 +67,16 @@ def subscribe(
 ) -> Any:
     """Makes the broker of `connection` consume `topics` once it is started, and returns its subscriber. See
     `consume_topics` for `busy`. `limits` may be a function that gives the present ones. `outages` checks
-    credits before they are booked."""
-    consumer = _Consumer(connection, engine, clock, limits if callable(limits) else lambda: limits, outages)
-    return consume_topics(connection, topics, engine, positions, consumer.handle_batch, busy, _MAX_RECORDS)
+    credits before they are booked.
+
+    If subscription.events is not among `topics`, it is read for its usage fees alone, and anew at each start:
+    with stored offsets, a later switch to another system would skip the subscriptions that it has published.
+    """
+    reread = None if SUBSCRIPTION_EVENTS in topics else SUBSCRIPTION_EVENTS
+    get_limits = limits if callable(limits) else lambda: limits
+    handle = _Consumer(connection, engine, clock, get_limits, outages, reread).handle_batch
+    every = (*topics, SUBSCRIPTION_EVENTS)
+    return consume_topics(connection, every, engine, positions, handle, busy, _MAX_RECORDS, reread)
 
 
 class _Consumer:
@@ -82,9 +89,10 @@ class _Consumer:
         clock: Clock,
         limits: Callable[[], CreditLimits],
         outages: OutageCheck | None,
+        reread: Topic | None = None,
     ) -> None:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
-        self._clock, self._limits, self._outages = clock, limits, outages
+        self._clock, self._limits, self._outages, self._reread = clock, limits, outages, reread
 
     async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
         """Stores what the records say, then how far the topics were read."""
@@ -95,7 +103,8 @@ class _Consumer:
         for record in batch:
             topic = topics[record.topic]
             by_topic[topic].append(record)
-            offsets[partition_name(topic.name, record.partition)] = record.offset
+            if topic is not self._reread:
+                offsets[partition_name(topic.name, record.partition)] = record.offset
         for start in range(0, len(by_topic[CREDITS]), MAX_IN_QUERY):
             await self.handle_credits(by_topic[CREDITS][start : start + MAX_IN_QUERY])
         for record in by_topic[QUOTA]:
@@ -139,7 +148,10 @@ class _Consumer:
     async def handle_subscription_events(self, records: list[KafkaRecord]) -> None:
         """Stores what another system has published about subscriptions."""
         published = map(to_record, records)
-        await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
+        if self._reread:
+            await asyncio.to_thread(store_published_usage, self._engine, published, self._clock)
+        else:
+            await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
 
     async def _decode(
         self, record: KafkaRecord, topic: Topic, decode: Callable[[bytes], T], counter: Counter | None = None

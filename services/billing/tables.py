@@ -133,6 +133,8 @@ subscription_events = Table(
     UniqueConstraint("subscription", "idempotency_key", name="one_event_per_key"),
 )
 """The events of all subscriptions as JSON. They are published in the order of `sequence`."""
+IS_NOT_USAGE = ~subscription_events.c.event.startswith('{"type":"UsageCharged"')
+"""Leaves out the usage fees, which are among the events only to be published."""
 
 outbox = Table(
     "outbox",

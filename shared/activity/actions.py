@@ -14,6 +14,7 @@ _CAUSES = {
     "subscription.columns_mapped": ["PUT /column-mappings"],
     "subscription.invoice_from": ["PUT /subscriptions/{}/invoice-from"],
     "subscription.named": ["PUT /subscriptions/{}/product"],
+    "subscription.usage_set": ["POST /usage", "UsageCharged"],
     "subscription.waived": ["POST /subscriptions/{}/waivers"],
     "subscription.released": ["POST /waiting-invoices/release"],
     "subscription.invoiced_elsewhere": ["POST /waiting-invoices/invoiced-elsewhere"],

@@ -38,6 +38,7 @@ _LISTS = {
     "POST /customer-emails/outdated-statements/send": "statements",
     "POST /customer-emails/outdated-statements/dismiss": "statements",
     "POST /imports": "rows",
+    "POST /usage": "rows",
     "POST /contact-imports": "contacts",
     "POST /imported-corrections": "corrections",
     "POST /rejections/resolve": "rejections",
@@ -154,7 +155,7 @@ def _was_changed(item: Mapping[str, Any]) -> bool:
     """False for a row or a contact that an import refused, or left as it was."""
     if "is_new" in item:
         return bool(item["is_new"] or item["changes"]) and not item["problems"]
-    return item.get("outcome", "new") in ("new", "renamed")
+    return item.get("outcome", "new") in ("new", "renamed", "corrected")
 
 
 def _find_account(connection: Connection, owners: tuple[Table, ...], fields: Mapping[str, Any]) -> str | None:

@@ -56,13 +56,14 @@ def consume_topics(
     handle: BatchHandler,
     busy: Callable[[bool], None],
     max_records: int,
+    reread: Topic | None = None,
 ) -> Any:
     """Makes the broker of `connection` call `handle(records, consumer)` with batches of the `topics` once it
     is started. Returns the subscriber.
 
     Reading goes on behind the offsets in `table`, which `handle` advances. Its first exception goes into
     `connection.failed`, and no batch follows. `busy` is called when a batch begins and ends, for the liveness
-    check.
+    check. No offsets are stored here for the topic `reread`.
     """
     kafka, failed = connection.kafka, connection.failed
 
@@ -72,7 +73,8 @@ def consume_topics(
 
     def pass_holes(read: Mapping[TopicPartition, int]) -> None:
         """Whoever waits for a partition's end would wait for ever behind the marker of a transaction."""
-        offsets = {partition_name(names[one.topic], one.partition): end - 1 for one, end in read.items()}
+        kept = (one for one in read if reread is None or names[one.topic] != reread.name)
+        offsets = {partition_name(names[one.topic], one.partition): read[one] - 1 for one in kept}
         with write_transaction(engine) as transaction:
             advance_offsets(transaction, table, offsets)
 

@@ -64,6 +64,7 @@ class RollForward(Answer):
     expected_problem: str | None = Field(description="Why the figure `expected` is unknown, and so null")
     row_count: int = Field(description="The number of rows that the request chose, on all pages together")
     rows: list[RollForwardRowResponse]
+    missing_usage: int = Field(default=0, description="How many usage fees credits lack, up to `last_day`")
 
 
 GET_ROLL_FORWARD = Endpoint("GET", "/roll-forward", RollForward)

@@ -29,6 +29,7 @@ from services.billing.credits.restored_events import book_restored_events
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.subscriptions.target_dependents import list_targets
+from services.billing.subscriptions.usage.store import read_usage
 from services.billing.tables import IS_GOODWILL, ledger_entries
 from shared.calendar import local_date
 from shared.database import write_transaction
@@ -71,7 +72,7 @@ def plan_goodwill(
         raise InvalidRequest(f"these subscriptions pay in {', '.join(currencies)}; give a percentage instead")
     planned = []
     for one in chosen:
-        if amount := _compute_amount(one, request, day):
+        if amount := _compute_amount(connection, one, request, day):
             decision = CreditDecision(GOODWILL, amount, request.reason, request.author, now)
             planned.append(_give(*one.payer, one.id, f"{one.id}/{GOODWILL}/{name}", decision))
     wanted = {(one.credit.credit, one.credit.total, request.reason) for one in planned}
@@ -83,12 +84,17 @@ def plan_goodwill(
     return sorted(planned, key=lambda one: one.credit.total), bool(earlier)
 
 
-def _compute_amount(subscription: Subscription, request: GiveGoodwill, day: date) -> Amount:
-    """The monthly fee is the price on the day of service nearest to `day`, divided by its term's months."""
+def _compute_amount(
+    connection: Connection, subscription: Subscription, request: GiveGoodwill, day: date
+) -> Amount:
+    """The monthly fee is the price on the day of service nearest to `day`, divided by its term's months, plus
+    the usage fee of that day's month."""
     unit = 1 if has_minor_unit(subscription.started.currency) else 100
     if request.percent is not None:
         last_day = (subscription.ends_on or date.max) - timedelta(days=1)
-        price = subscription.price_on(max(min(day, last_day), subscription.started.starts_on))
+        day = max(min(day, last_day), subscription.started.starts_on)
+        usage = read_usage(connection, subscription.id).get(day.replace(day=1), 0)
+        price = subscription.price_on(day) + usage * subscription.term_months
         share = Fraction(request.percent) / 100 * price / subscription.term_months
         return Amount(round_half_up(share / unit) * unit)
     if (amount := parse_amount(request.amount or "0")) % unit:

@@ -18,13 +18,19 @@ from garant.events import SubscriptionCancelled, SubscriptionChanged
 from garant.time import DAY, MINUTE, Instant
 from services.billing.credits.balances import UNDONE
 from services.billing.subscriptions.store import select_with_event
-from services.billing.tables import MAX_IN_QUERY, ledger_entries, subscription_events
+from services.billing.tables import (
+    MAX_IN_QUERY,
+    closed_months,
+    ledger_entries,
+    subscription_events,
+    usage_fees,
+)
 
 _LONGEST_MS = DAY
 """The maximum length of a quiet period. Without a maximum, constant changes would keep a credit from the
 customer for ever."""
 
-_entry, _event = ledger_entries.c, subscription_events.c
+_entry, _event, _fee, _month = ledger_entries.c, subscription_events.c, usage_fees.c, closed_months.c
 _ids: BindParameter[list[str]] = bindparam("ids", expanding=True)
 _window = bindparam("since", type_=BigInteger), bindparam("until", type_=BigInteger)
 _is_change = _entry.revision.is_not(None) | _entry.settlement_key.startswith(UNDONE)
@@ -32,6 +38,10 @@ _CHANGES = union(
     select(_entry.subscription, _entry.booked_at).where(
         _entry.subscription.in_(_ids), _is_change, _entry.booked_at.between(*_window)
     ),
+    # The running month's usage may be reported all day, so only that of a closed month counts.
+    select(_fee.subscription, _fee.recorded_at)
+    .join(closed_months, (_month.subscription == _fee.subscription) & (_month.month == _fee.month))
+    .where(_fee.subscription.in_(_ids), _fee.recorded_at.between(*_window)),
     *(
         select_with_event(kind)
         .add_columns(_event.recorded_at)

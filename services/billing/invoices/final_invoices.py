@@ -18,7 +18,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
-from services.billing.tables import invoice_lines, invoices, subscription_events, voids
+from services.billing.tables import IS_NOT_USAGE, invoice_lines, invoices, subscription_events, voids
 from shared.calendar import local_date
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
@@ -73,7 +73,9 @@ def find_final_invoice(
         .where(c.subscription == subscription.id)
         .order_by(c.edition)
     ).all()
-    last_event = select(func.max(events.recorded_at)).where(events.subscription == subscription.id)
+    last_event = select(func.max(events.recorded_at)).where(
+        events.subscription == subscription.id, IS_NOT_USAGE
+    )
     # Each of these can cause the final invoice or change it, so the time to waive it begins anew.
     changed_at = max(
         connection.execute(last_event).scalar_one(), *(one.voided_at or one.issued_at for one in issued)

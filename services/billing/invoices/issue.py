@@ -46,6 +46,7 @@ from services.billing.invoices.store import (
     next_invoice_number,
     read_invoice,
 )
+from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
 from services.billing.tables import BRANDS, invoice_lines, invoices, values_of, voids
@@ -196,7 +197,8 @@ def _name_subscription(connection: Connection, subscription: Subscription, day: 
     """Returns the subscription's name for an invoice, in letters that the font has. Returns "" if the
     subscription has no name other than its id."""
     brand, id = BRANDS.read(connection), subscription.id
-    name = name_subscriptions({id: subscription.plan_on(day)}, brand.product or brand.company)[id]
+    products = read_products(connection, [id])
+    name = name_subscriptions({id: subscription.plan_on(day)}, brand.product or brand.company, products)[id]
     return "" if name == id else transliterate(name)
 
 

@@ -17,7 +17,14 @@ import structlog
 from sqlalchemy import Connection, Engine, insert, select
 from sqlalchemy.exc import IntegrityError
 
-from garant.events import BillingEvent, CreditApproved, CreditSettled, SubscriptionEvent, SubscriptionStarted
+from garant.events import (
+    BillingEvent,
+    CreditApproved,
+    CreditSettled,
+    SubscriptionEvent,
+    SubscriptionStarted,
+    UsageCharged,
+)
 from garant.events.billing import GOODWILL
 from garant.events.codec import Undecodable, decode_billing_event, decode_credit
 from garant.events.origin import Origin
@@ -45,6 +52,7 @@ from services.billing.settings import BillingSettings
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.published import merge_by_time, store_published
 from services.billing.subscriptions.store import find_held_subscriptions
+from services.billing.subscriptions.usage.store import store_usage
 from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
@@ -169,7 +177,9 @@ def restore_subscription_events(
     lost = take_lost_events(connection, EVENT_OUTBOX, published)
     for one in () if rules.credits_only else lost:
         event = one.event
-        if not isinstance(event, SubscriptionEvent):
+        if isinstance(event, UsageCharged):
+            store_usage(connection, [event], one.recorded_at)
+        elif not isinstance(event, SubscriptionEvent):
             raise _never_published(one)
         try:
             if isinstance(event, SubscriptionStarted):

@@ -26,6 +26,7 @@ from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.subscriptions.state import fold_events
 from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
+    IS_NOT_USAGE,
     counters,
     credit_events,
     invoice_starts,
@@ -91,7 +92,9 @@ def note_void(connection: Connection, number: str, at: Instant) -> None:
     """Notes that an invoice was voided at `at`, unless it is void."""
     invoice = connection.execute(select(invoices).where(invoices.c.number == number)).one()
     c = subscription_events.c
-    known = select(func.count()).where(c.subscription == invoice.subscription, c.recorded_at <= at)
+    known = select(func.count()).where(
+        c.subscription == invoice.subscription, c.recorded_at <= at, IS_NOT_USAGE
+    )
     then = fold_events(read_events(connection, invoice.subscription)[: connection.scalar(known) or 1])
     is_after_end = invoice.term_start < invoice.term_end and not then.runs_on(invoice.term_start)
     void = {"voided_at": at, "reason": "voided before the database was restored", "after_end": is_after_end}

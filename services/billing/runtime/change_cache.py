@@ -33,6 +33,7 @@ from services.billing.tables import (
     subscription_events,
     subscriptions,
     terms_records,
+    usage_fees,
     voids,
     write_offs,
 )
@@ -44,7 +45,7 @@ _LOGGED = (subscription_events, invoice_starts, invoices, voids, ledger_entries,
 COUNTED = (*_LOGGED, subscriptions, invoice_lines, limit_checks, credit_conditions, write_offs, claim_holds)
 """The append-only tables whose new rows are noticed. Those that have no trigger for it get a row only in the
 same transaction as a table that has."""
-MUTABLE = (import_holds, credit_reviews, customers, credit_transfers)
+MUTABLE = (import_holds, credit_reviews, customers, credit_transfers, usage_fees)
 """The other tables whose changes are noticed; of a transfer only its amount, and whether it is open."""
 
 _LOGGING = [

@@ -10,16 +10,18 @@ import heapq
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby, islice
+from typing import cast
 
 import structlog
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine, func, select
 
 from garant.errors import InvalidRequest, NotFound
-from garant.events import SubscriptionEvent, SubscriptionStarted
+from garant.events import SubscriptionEvent, SubscriptionStarted, UsageCharged
 from garant.events.codec import Undecodable, decode_event
 from garant.events.origin import ORIGIN, Origin, parse_origin
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
+from services.billing.subscriptions.usage.store import store_usage
 from services.billing.tables import EVENT_OUTBOX, MAX_IN_QUERY, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.kafka.blocking_reader import Record
@@ -30,7 +32,7 @@ from shared.topics import SUBSCRIPTION_EVENTS
 log = structlog.get_logger()
 
 _KEY_LENGTH = 200
-_Published = tuple[Record, SubscriptionEvent]
+_Published = tuple[Record, SubscriptionEvent | UsageCharged]
 
 
 def store_published(
@@ -42,7 +44,7 @@ def store_published(
     Raises like `read_topic`.
     """
     # Where two producers' clocks differ, a change may seem older than the start that it follows.
-    early: dict[str, list[tuple[Record, SubscriptionEvent]]] = defaultdict(list)
+    early: dict[str, list[_Published]] = defaultdict(list)
     decoded = ((one, event) for one in merge_by_time(records) if (event := _decode(one)) is not None)
     for are_starts, group in groupby(decoded, _is_foreign_start):
         while some := list(islice(group, MAX_IN_QUERY)):
@@ -53,9 +55,26 @@ def store_published(
     for subscription, waiting in early.items():
         if subscription in from_start:
             store_published(engine, from_start[subscription], clock)
+            store_published(engine, [one for one, event in waiting if isinstance(event, UsageCharged)], clock)
             continue
         for record, _ in waiting:
             _log_rejected(record, f"{subscription} was never started")
+
+
+def store_published_usage(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
+    """Stores only the usage fees of other producers, for an installation whose subscriptions all start here.
+    Like the SLA service, it ignores a fee that was published before its subscription was entered."""
+    foreign = (one for one in merge_by_time(records) if _origin(one).stream != EVENT_OUTBOX.stream)
+    fees = [(one.timestamp_ms, event) for one in foreign if isinstance(event := _decode(one), UsageCharged)]
+    if not fees:
+        return
+    ids, c = {event.subscription for _, event in fees}, subscription_events.c
+    first = select(c.subscription, func.min(c.recorded_at)).where(c.subscription.in_(ids))
+    with write_transaction(engine) as connection:
+        entered_at = dict(connection.execute(first.group_by(c.subscription)).all())
+        store_usage(
+            connection, [fee for at, fee in fees if at >= entered_at.get(fee.subscription, 0)], clock()
+        )
 
 
 def _is_foreign_start(published: _Published) -> bool:
@@ -71,7 +90,7 @@ def _store_new_starts(engine: Engine, starts: list[_Published], clock: Clock) ->
         return False
     try:
         for _, event in starts:
-            apply_event(None, event)
+            apply_event(None, cast(SubscriptionStarted, event))
     except InvalidRequest:
         return False
     with write_transaction(engine) as connection:
@@ -102,9 +121,7 @@ def _store_each(
                 _log_rejected(other, f"{event.subscription} had not started")
 
 
-def _read_from_start(
-    kafka: KafkaSettings, early: Mapping[str, list[tuple[Record, SubscriptionEvent]]]
-) -> dict[str, list[Record]]:
+def _read_from_start(kafka: KafkaSettings, early: Mapping[str, list[_Published]]) -> dict[str, list[Record]]:
     """For each subscription whose start is in another partition than its `early` events: these, the start,
     and what was published in between, which must not be stored after them and undo them."""
     until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
@@ -128,20 +145,23 @@ def merge_by_time(records: Iterable[Record]) -> Iterator[Record]:
     return iter(heapq.merge(*partitions.values(), key=lambda one: one.timestamp_ms))
 
 
-def _decode(record: Record) -> SubscriptionEvent | None:
+def _decode(record: Record) -> SubscriptionEvent | UsageCharged | None:
     try:
         event = decode_event(record.value or b"")
     except Undecodable as error:
         _log_rejected(record, str(error))
         return None
-    return event if isinstance(event, SubscriptionEvent) else None
+    return event if isinstance(event, SubscriptionEvent | UsageCharged) else None
 
 
-def _store(engine: Engine, record: Record, event: SubscriptionEvent, clock: Clock) -> bool:
+def _store(engine: Engine, record: Record, event: SubscriptionEvent | UsageCharged, clock: Clock) -> bool:
     """Returns False where the subscription has not started."""
     origin = _origin(record)
     if origin.stream == EVENT_OUTBOX.stream and _has_event(engine, origin.offset):
         return True
+    if isinstance(event, UsageCharged):
+        with write_transaction(engine) as connection:
+            return store_usage(connection, [event], clock())
     try:
         record_event(engine, event, clock, str(origin), is_published=True)
     except NotFound:

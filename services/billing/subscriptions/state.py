@@ -15,7 +15,7 @@ from garant.choices import TERM_MONTHS
 from garant.errors import InvalidRequest
 from garant.events import Deployment, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.money import Amount
-from shared.calendar import term_start
+from shared.calendar import next_month, term_start
 from shared.terms.plans import change_plan, start_plans
 
 Term = tuple[date, date]
@@ -89,6 +89,11 @@ class Subscription(Struct, frozen=True):
     def runs_on(self, day: date) -> bool:
         """Whether the subscription runs on `day`."""
         return self.started.starts_on <= day and (self.ends_on is None or day < self.ends_on)
+
+    def runs_in(self, month: date) -> bool:
+        """Whether the subscription runs on any day of the month that begins on `month`."""
+        first = max(month, self.started.starts_on)
+        return first < next_month(month) and self.runs_on(first)
 
     def terms(self) -> Iterator[Term]:
         """The terms of the subscription, oldest first; endless where it has no end.

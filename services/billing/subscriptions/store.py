@@ -22,6 +22,7 @@ from services.billing.subscriptions.products import read_product, store_products
 from services.billing.subscriptions.state import Subscription, apply_event, fold_events
 from services.billing.tables import (
     EVENT_OUTBOX,
+    IS_NOT_USAGE,
     MAX_IN_QUERY,
     invoice_starts,
     ledger_entries,
@@ -95,7 +96,7 @@ def record_event(
 
 def _check_last_event(connection: Connection, subscription: str, seen: int) -> None:
     c = subscription_events.c
-    last = connection.execute(select(func.max(c.sequence)).where(c.subscription == subscription)).scalar_one()
+    last = connection.scalar(select(func.max(c.sequence)).where(c.subscription == subscription, IS_NOT_USAGE))
     if last != seen:
         raise Conflict(f"{subscription} has changed since event {seen}; review it and try again")
 
@@ -127,11 +128,15 @@ _event, _known, _start = subscription_events.c, subscriptions.c, invoice_starts.
 _EVENTS_OF_ACCOUNT = (
     select(subscription_events)
     .join(subscriptions)
-    .where(_known.account == bindparam("account"), _event.sequence > bindparam("after"))
+    .where(_known.account == bindparam("account"), _event.sequence > bindparam("after"), IS_NOT_USAGE)
     .order_by(_event.sequence)
     .limit(bindparam("limit"))
 )
-_ALL_EVENTS = select(_event.subscription, _event.event).order_by(_event.subscription, _event.sequence)
+_ALL_EVENTS = (
+    select(_event.subscription, _event.event)
+    .where(IS_NOT_USAGE)
+    .order_by(_event.subscription, _event.sequence)
+)
 _EVENTS_AMONG = _ALL_EVENTS.where(_event.subscription.in_(bindparam("ids", expanding=True)))
 _IDS = (
     select(_known.subscription).where(_known.subscription > bindparam("after")).order_by(_known.subscription)
@@ -161,7 +166,7 @@ def read_events(connection: Connection, subscription: str) -> list[SubscriptionE
     """The events of `subscription`, in the order in which they were recorded."""
     rows = connection.execute(
         select(subscription_events.c.event)
-        .where(subscription_events.c.subscription == subscription)
+        .where(subscription_events.c.subscription == subscription, IS_NOT_USAGE)
         .order_by(subscription_events.c.sequence)
     )
     return [_decode(text) for text in rows.scalars()]

@@ -32,6 +32,7 @@ from services.billing.invoices.documents.document import describe_credit, invoic
 from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.settlements import settle_credit
 from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.products import read_product
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import BRANDS, MAX_IN_QUERY, Among, credit_transfers, is_among, ledger_entries
 from services.billing.transfers.connectors.connector import (
@@ -422,6 +423,7 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
         credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
         quoted = read_quoted_credits(connection, [transfer.credit], zone)[transfer.credit]
         _, entries = read_credit(connection, transfer.credit)
+        product = read_product(connection, transfer.subscription)
         is_swiss = BRANDS.read(connection).country in ("", *SWISS)
     language = "en" if subscription is None else subscription.started.language
     locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"), is_swiss)
@@ -445,7 +447,7 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
         account=transfer.account,
         subscription=transfer.subscription,
         credit=transfer.credit,
-        text=text,
+        text=f"{text} - {product}" if product else text,
         granted_text=granted_text,
         amount=transfer.amount,
         currency=transfer.currency,

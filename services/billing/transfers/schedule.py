@@ -12,7 +12,7 @@ from typing import Any
 from sqlalchemy import ColumnElement, Engine, Row, select, update
 
 from garant.time import DAY, HOUR, MINUTE, Instant
-from services.billing.tables import MAX_IN_QUERY, credit_transfers, subscription_events
+from services.billing.tables import IS_NOT_USAGE, MAX_IN_QUERY, credit_transfers, subscription_events
 from services.billing.transfers.connectors.connector import (
     Connector,
     CreditWaits,
@@ -50,7 +50,7 @@ def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
     a new invoice, or which another system than this one has made wait."""
     c, event = credit_transfers.c, subscription_events.c
     changed = select(event.sequence).where(
-        event.subscription == c.subscription, event.recorded_at >= c.checked_at
+        event.subscription == c.subscription, event.recorded_at >= c.checked_at, IS_NOT_USAGE
     )
     with read_transaction(engine) as connection:
         asleep = select(c.number).where(c.next_attempt_at > now + CHECK_EVERY_MS)

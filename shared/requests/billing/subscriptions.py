@@ -16,6 +16,8 @@ from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId
 from shared.web.paging import PageById, PageByNumber
 
+_MONTH = "(19[7-9][0-9]|20[0-9]{2})-(0[1-9]|1[0-2])"
+
 LastEvent = Annotated[
     int | None,
     Field(
@@ -96,6 +98,24 @@ class SetProduct(RequestBody):
     """The name that the customer sees, such as "API". An empty name removes it."""
 
     product: ProductName
+
+
+class MonthlyUsage(RequestBody):
+    """A subscription's whole usage fee for a calendar month, before tax and in its currency."""
+
+    subscription: AnyId
+    month: str = Field(pattern=f"^{_MONTH}$", description='For example "2027-01"')
+    amount: Money
+
+
+class EnterUsage(RequestBody):
+    rows: list[MonthlyUsage] = Field(min_length=1, max_length=500)
+    dry_run: bool = Field(default=False, description="Changes nothing, and shows the outcome of each row")
+
+
+class UsageQuery(PageById):
+    after: str = Field(default="", pattern=rf"^({_MONTH}/[^\x00]+)?$", description="MONTH/SUBSCRIPTION")
+    account: AnyId | None = None
 
 
 class SubscriptionQuery(PageById):

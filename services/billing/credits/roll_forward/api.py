@@ -16,6 +16,7 @@ from services.billing.credits.roll_forward.rows import RollForwardRow, sum_rows
 from services.billing.credits.roll_forward.store import read_rows, touches_range
 from services.billing.restore.history import list_restores
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.usage.missing import list_missing_usage
 from services.billing.tables import customers
 from shared.calendar import day_start, local_date
 from shared.database import Clock, read_transaction
@@ -49,6 +50,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             first, last = _choose_range(first, last, local_date(now, zone))
             rows = read_rows(connection, first, last, zone, now)
             restores = list_restores(connection, day_start(first, zone))
+            missing = list_missing_usage(connection, local_date(now, zone))
             names = dict(connection.execute(select(customers.c.account, customers.c.name)).all())
         try:
             expected, problem = status.get(LIST_EXPECTED_CREDITS, _STATUS_TIMEOUT_S), None
@@ -80,6 +82,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             "restores": [{"day": day, "intact_until": intact[day]} for day in sorted(intact)],
             "currencies": {name: {**sums, **unknown} for name, sums in sum_rows(rows).items()},
             "expected_problem": problem,
+            "missing_usage": sum(one.month <= f"{last:%Y-%m}" for one in missing),
             "row_count": len(chosen),
             "rows": [row._asdict() | {"name": names.get(row.account)} for row in chosen[offset:][:limit]],
         }

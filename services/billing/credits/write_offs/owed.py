@@ -20,6 +20,7 @@ from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import find_subscription
+from services.billing.subscriptions.usage.store import read_usage
 from services.billing.tables import credit_transfers, invoice_lines, invoices, voids
 from shared.calendar import day_start, local_date, month_of, next_month
 from shared.terms.credit_periods import credit_day, period_dates
@@ -51,12 +52,21 @@ def read_with_owed(
         return balances
     zone = accepted_terms(connection).zone
     rooms = _read_rooms(connection, subscription, zone) | (drafted or {})
+    usage = [  # another system invoices a month's usage once the month is over
+        InvoiceRoom(day_start(next_month(month), zone), amount)
+        for month, amount in read_usage(connection, subscription.id).items()
+        if subscription.runs_in(month)
+    ]
     due_at = dict(_read_due_times(connection, forfeiting, subscription.ends_on, zone))
     c = credit_transfers.c
     transfers = select(c.credit, func.coalesce(c.written, c.amount)).order_by(c.number)
     transfers = transfers.where(c.subscription == subscription.id, c.next_attempt_at.is_not(None))
     return add_owed(
-        balances, without_undone(entries), due_at, rooms.values(), connection.execute(transfers).all()
+        balances,
+        without_undone(entries),
+        due_at,
+        [*rooms.values(), *usage],
+        connection.execute(transfers).all(),
     )
 
 

@@ -45,7 +45,8 @@ class CreditLine(Struct, frozen=True):
     waiting_since: Instant | None = None
     price: Amount | None = None
     granted_text: str = ""
-    """`text` with the figures of the last revision, which no later correction changes."""
+    """`text` with the figures of the last revision, and without the product's name. No later correction or
+    renaming changes it."""
     decisions: int = 0
     """How often a decline or an undone settlement has changed the credit. Unlike other changes, these can
     bring back an earlier amount within one revision."""

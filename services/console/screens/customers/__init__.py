@@ -10,6 +10,7 @@ from services.console.screens.customers import (
     statements,
     stripe_sync,
     subscriptions,
+    usage,
 )
 from services.console.screens.customers.screen import SCREEN
 
@@ -24,4 +25,5 @@ __all__ = [
     "statements",
     "stripe_sync",
     "subscriptions",
+    "usage",
 ]

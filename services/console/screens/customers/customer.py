@@ -26,8 +26,9 @@ from garant.client.billing.subscriptions import (
     SubscriptionEventResponse,
     SubscriptionResponse,
 )
+from garant.client.billing.usage import LIST_USAGE
 from garant.client.sla import LIST_TARGET_STATES, TargetStateResponse
-from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUENCES
+from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUENCES, AccountMonth
 from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
 from garant.client.status.late_facts import LIST_LATE_FACTS
 from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
@@ -124,6 +125,7 @@ def show(request: StaffRequest, account: str) -> Response:
         )
         statements = _or_empty(billing.call(LIST_STATEMENTS, account, unless=_MISSING))
         early_claims = _or_empty(billing.call(LIST_EARLY_CLAIMS, account, unless=_MISSING))
+        usage = _or_empty(billing.read_all(LIST_USAGE, unless=_MISSING, account=account))
         reviews = billing.call(GET_CREDIT_REVIEWS, account, unless=_MISSING)
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
@@ -178,6 +180,8 @@ def show(request: StaffRequest, account: str) -> Response:
         notes={one.subscription: one for one in notes()},
         name_period=name_period,
         late_facts=late_facts(),
+        usage=usage(),
+        deciding=_read_deciding_targets(request, account, present, months()),
         credits=credits(),
         early_claims=early_claims()[::-1][:_SHOWN_MOST],
         invoices=invoices(),
@@ -191,6 +195,28 @@ def show(request: StaffRequest, account: str) -> Response:
         measuring=measuring(),
         promised=_find_common_promise(request, sold(), budgets or []),
     )
+
+
+def _read_deciding_targets(
+    request: RequestContext, account: str, present: AccountMonth | None, months: list[MonthResponse]
+) -> dict[str, list[tuple[str, str]]]:
+    """By subscription, each missed period and the target that decided it, where targets are judged apart."""
+    deciding = dict[str, list[tuple[str, str]]]()
+    apart = {one.subscription for one in present.subscriptions if one.by_target} if present else set()
+    missed = [
+        one for one in months if one.subscription in apart and (one.year or one.quarter or one).met is False
+    ]
+    if not missed:
+        return deciding
+    with Batch(request, request.status) as status:
+        names = {one.month for one in missed}
+        answers = {name: status.call(GET_ACCOUNT_MONTH, account, name, unless=NO_BUDGETS) for name in names}
+    for month in missed:
+        period = month.year.year if month.year else month.quarter.quarter if month.quarter else month.month
+        for one in answer.subscriptions if (answer := answers[month.month]()) else ():
+            if one.subscription == month.subscription and one.deciding_target:
+                deciding.setdefault(one.subscription, []).append((period, one.deciding_target))
+    return deciding
 
 
 def _read_down(request: RequestContext, targets: list[str] | None) -> list[TargetStateResponse]:

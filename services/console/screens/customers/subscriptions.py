@@ -20,6 +20,7 @@ from garant.client.billing.subscriptions import (
     CHECK_CHANGE,
     GET_SUBSCRIPTION,
     LIST_SUBSCRIPTION_EVENTS,
+    SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
     SubscriptionEventResponse,
@@ -87,12 +88,13 @@ def start(request: StaffRequest, account: str = "") -> Response:
         "subscription": form.id("subscription"),
         "deployment": form.choice("deployment", DEPLOYMENTS),
         "targets": picker.read(),
-        "price": _price(request, currency),
+        "price": read_price(request, currency),
         "currency": currency,
         "term": form.choice("term", _TERMS),
         "starts_on": str(form.day("starts_on")),
         "language": form.choice("language", LANGUAGES),
         "plan": form.values.get("plan") or None,
+        "product": form.line("product", 100, required=False) or None,
     }
     owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
     _question_quota(request, body, body["starts_on"])
@@ -164,7 +166,7 @@ def change(request: StaffRequest, subscription: str) -> Response:
     the credits that would follow."""
     form, before = request.form, _read_shown(request, subscription)
     effective_on = _day_after_start(request, "effective_on", before)
-    picker, price = TargetPicker(request, before.targets), _price(request, before.currency)
+    picker, price = TargetPicker(request, before.targets), read_price(request, before.currency)
     typed = {"price": price, "deployment": form.choice("deployment", DEPLOYMENTS), "targets": picker.read()}
     if "plan" in form.values:
         typed["plan"] = form.values["plan"]
@@ -228,6 +230,24 @@ def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -
         else:
             return describe_credits(request, [decode_event(encode(event))])
     return {}
+
+
+@SCREEN.post("/subscriptions/{subscription}/product", Role.BILLING)
+def rename(request: StaffRequest, subscription: str) -> Response:
+    """Sets the product name. Unlike a change, it has no date."""
+    product = request.form.line("product", 100, required=False)
+    if request.form.errors:
+        return show_product(request, subscription)
+    request.billing.call(SET_PRODUCT, subscription, body={"product": product})
+    return request.redirect(
+        address_of(_read_shown(request, subscription).account), request.locale.text("changed")
+    )
+
+
+@SCREEN.get("/subscriptions/{subscription}/product")
+def show_product(request: StaffRequest, subscription: str) -> Response:
+    """The form for the product name."""
+    return request.render("product.html", subscription=_read_shown(request, subscription))
 
 
 @SCREEN.get("/subscriptions/{subscription}/cancel")
@@ -309,10 +329,10 @@ def _last_event(request: RequestContext, details: SubscriptionResponse) -> Subsc
     )[-1]
 
 
-def _price(request: RequestContext, currency: str | None) -> str | None:
-    price = request.form.amount("price", currency)
+def read_price(request: RequestContext, currency: str | None, name: str = "price") -> str | None:
+    price = request.form.amount(name, currency)
     if price and not 0 <= parse_amount(price) < _PRICE_LIMIT:
-        request.form.refuse("price", "form_amount")
+        request.form.refuse(name, "form_amount")
         return None
     return price
 

@@ -117,7 +117,8 @@ def _recognise(
 
 
 def _has_price(line: Record, credit: CreditLine) -> bool:
-    return credit.price in (line_amount(line), decode_amount(line["unit_price"]))
+    """A price of 0 identifies nothing: the free line may be for anything, with another tax."""
+    return bool(credit.price) and credit.price in (line_amount(line), decode_amount(line["unit_price"]))
 
 
 def _add_alike(named: list[Record], lines: list[Record]) -> list[Record]:

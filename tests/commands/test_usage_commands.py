@@ -1,0 +1,61 @@
+"""`garant usage`, and the sheets that it reads."""
+
+import pytest
+
+from garant.client import BILLING
+from garant.client.billing.customers import PUT_CUSTOMER
+from tests.commands.helper import garant, garant_json, run
+from tests.commands.test_billing_commands import SOLD, engine  # noqa: F401
+
+SHEET = "Customer;Product;Month;Usage fee\nmüller ag;api;Nov 2025;CHF 1’200.50\nA-1;Maps;2025-11-01;0\n"
+
+
+@pytest.fixture(autouse=True)
+def two_products(engine):  # noqa: F811
+    garant("subscription start S-1 --product API", *SOLD, "0")
+    garant("subscription start S-2", *SOLD, "100")
+    assert "Maps" in garant("subscription product S-2 Maps")
+    BILLING.call(PUT_CUSTOMER, "A-1", body={"name": "Müller AG", "postal_code": "3000", "town": "Bern"})
+
+
+def amounts():
+    return [one["amount"] for one in garant_json("usage list")]
+
+
+def test_only_the_first_usage_fee_warns_of_the_new_event():
+    first, second = (run("usage set S-1 11/2025", amount).stderr for amount in ("5", "6,50"))
+    assert ("UsageCharged" in first, "UsageCharged" in second) == (True, False)
+    assert "do not charge" in second
+    assert (amounts(), garant_json("usage missing")) == (["6.50"], [])
+
+
+def test_a_sheet_is_previewed_imported_and_repeated():
+    assert "1200.50" in garant("usage import - --dry-run", typed=SHEET)
+    assert amounts() == []
+    garant("usage import -", typed=SHEET)
+    assert amounts() == ["1200.50", "0.00"]
+    assert garant("usage import - --json", typed=SHEET).count("unchanged") == 2
+
+
+def test_each_wrong_row_is_named_and_nothing_is_imported():
+    wrong = {
+        "A-1;Maps;2025-11;1": "another row",
+        "A-1;;2025-10;1": "several subscriptions",
+        "A-1;Shop;2025-10;1": "no such subscription",
+        ";API;2025-10;1": "no such subscription",
+        "A-1;API;2024-12;1": "no day of service",
+        "A-1;API;2025-10-15;1": "not a month",
+        "A-1;API;2025-09;": "not an amount",
+        "A-1;API;2025-08;-1": "negative",
+        "A-1;API;2025-07;€1": "is in EUR",
+        "A-1;API;2025-06;8.000": "can mean",
+    }
+    result = run("usage import -", typed=SHEET + "\n".join(wrong))
+    for line, reason in zip(result.stderr.splitlines()[1:-1], wrong.values(), strict=True):
+        assert reason in line
+    assert (result.exit_code, amounts()) == (1, [])
+
+
+def test_a_quantity_is_not_taken_for_the_fee():
+    sheet = "Subscription,Month,Usage,Cost\nS-1,2025-11,90000,9\n"
+    assert "several columns" in run("usage import -", typed=sheet).stderr

@@ -1,0 +1,74 @@
+"""Usage fees and product names in the console."""
+
+import pytest
+from playwright.sync_api import expect
+
+from garant.client import BILLING
+from tests.billing.subscriptions.test_usage import miss
+from tests.console.console import form_token
+from tests.console.test_customer_plans import NEW, billing, console, send  # noqa: F401
+from tests.console.test_import_customers import check_look, read_seen
+from tests.console.test_invoices import open_page
+
+# ruff: noqa: F811
+
+USAGE = "/customers/subscriptions/usage"
+
+
+def amounts():
+    return [one["amount"] for one in BILLING.get("/usage")]
+
+
+@pytest.mark.slow
+def test_a_product_without_a_fixed_price_is_started_renamed_and_given_usage(billing, console):
+    new = {"account": "A-1", "subscription": "S-1", "currency": "CHF", "term": "year", "language": "en"}
+    send(console, NEW, **new, picked="", starts_on="2025-06-01", price="0", product="<b>API")
+    assert "&lt;b&gt;API" in console.get("/customers/A-1").text
+    send(console, "/customers/subscriptions/S-1/product", product="Maps")
+
+    def enter(month="Nov 2025", **fields):
+        return send(console, f"{USAGE}?account=A-1", subscription="S-1", month=month, **fields).text
+
+    assert "UsageCharged" in console.get(USAGE).text
+    assert "does not run in this month" in enter("2025-05", amount="5")
+    assert "Enter a month" in enter("soon", amount="5")
+    assert "Enter an amount" in enter(amount="-5")
+    enter(amount="1’200")
+    assert "already has" in enter(amount="0")
+    assert amounts() == ["1200.00"]
+    page = console.get("/customers/A-1").text
+    for text in ("Maps", "November", "do not charge", "/terms/new?account=A-1"):
+        assert text in page
+
+
+@pytest.mark.slow
+def test_a_sheet_is_imported_only_as_it_was_previewed(billing, console):
+    def upload(amount, **fields):
+        fields["form"] = form_token(console.get(USAGE).text)
+        file = ("usage.csv", f"Customer;Month;Amount\nA-1;2025-11;{amount}".encode())
+        return console.post(f"{USAGE}/import", data=fields, files={"file": file})
+
+    billing.start()
+    assert "changed since the preview" in upload("6", seen=read_seen(upload("5"))).text
+    assert amounts() == []
+
+
+def test_a_sheet_is_imported_and_a_missing_month_entered(billing, browser, start_console, tmp_path):
+    billing.start()
+    miss(billing, "2025-12")
+    page, file = open_page(browser, start_console(), USAGE), tmp_path / "usage.csv"
+    page.set_viewport_size({"width": 360, "height": 740})
+    file.write_text("Customer;Month;Amount\nA-1;2025-10;1.50\nA-1;2025-11;8.000\n")
+    page.get_by_label("Spreadsheet").set_input_files(file)
+    page.locator("[name=separator]").select_option("thousands")
+    check_look(page)
+    page.get_by_role("button", name="Preview").click()
+    page.get_by_role("button", name="Import usage fees").click()
+    expect(page.locator("#outcome")).to_contain_text("Imported.")
+    check_look(page)
+    page.get_by_role("link", name="December 2025").click()
+    page.get_by_label("Net amount").fill("0")
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("#subscription-S-1")).to_contain_text("December 2025")
+    check_look(page)
+    assert amounts() == ["1.50", "8000.00", "0.00"]
