@@ -302,6 +302,8 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
         _lines(console, [f"It has to be claimed{' by ' + claim['until'] if claim['until'] else ''}."])
     if found.claim_from:
         _lines(console, [f"That time runs from {found.claim_from}, when the last outage that counts ended."])
+    elif found.credit.cause == "outage" and claim and claim["until"]:
+        _lines(console, ["If it replaces a credit with a later deadline, billing keeps that deadline."])
 
 
 def _revisions(console: Console, found: Explanation) -> None:

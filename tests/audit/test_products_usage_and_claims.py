@@ -31,7 +31,7 @@ from tests.audit.test_late_facts import effects, late
 from tests.audit.test_what_if import EXACT, amounts, what_if
 from tests.effort import tries
 from tests.oracle.random_v5_histories import v5_history
-from tests.sla.story import Story, changed, corrected, instant, observed, started, state
+from tests.sla.story import Story, changed, corrected, instant, observed, published, started, state
 
 API, APP = ("2026-11-10 08:00", "2026-11-10 20:00"), ("2026-11-20 08:00", "2026-11-20 14:00")
 TENTH = Tiers((Tier(Decimal("99.5"), percent_of_fee=Decimal(10)),))
@@ -149,6 +149,13 @@ def test_evidence_has_only_the_own_usage_and_its_check_shows_a_lowering(tmp_path
     assert [one["amount"] for one in events_in(file_of(story)) if "amount" in one] == ["1000.00", "400.00"]
     status, text = check(tmp_path, evidence(story.entries), earlier)
     assert (status, "CHF 60.00 of credit taken away" in text) == (0, True), text
+
+
+def test_evidence_does_not_say_who_got_terms_of_their_own():
+    terms = published(BUILT_IN, "next", "2027-06-01")
+    own = file_of(two_products(replace(terms, only_affected=True, plan_changes={"secret-2": "secret"})))
+    assert "2027-06-01" in own
+    assert own == file_of(two_products(terms))
 
 
 def test_evidence_can_rename_targets_that_have_the_same_uptime():

@@ -11,8 +11,9 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cli.audit.journal import repair
-from garant.events import RequestsCounted, WorkLogged
+from garant.events import RequestsCounted, UsageCharged, WorkLogged
 from garant.events.codec import encode
+from garant.money import Amount
 from garant.time import HOUR, Instant
 from services.sla.audit.journal_repair import apply_repair, plan_repair
 from services.sla.audit.missing_entries import compare_inputs
@@ -111,6 +112,14 @@ async def test_a_repair_that_was_cut_short_or_ran_twice_counts_once(topics):
     events = [json.loads(one) for one in replayed(topics)]
     assert sorted(one["used_minutes"] for one in events if one["type"] == "QuotaUsed") == [10, 20, 30]
     assert sum(one["type"] == "EventRejected" for one in events) == 2
+
+
+async def test_a_skipped_start_brings_the_usage_that_was_rejected_without_it(topics):
+    start = started("A-1")
+    events = start, UsageCharged("A-1", start.subscription, "2026-11", Amount(100), Instant(now_ms()))
+    written = produce(topics, SUBSCRIPTION_EVENTS, [Raw(encode(one), partition=OWN) for one in events])
+    await write_as_0_1_0(topics, SUBSCRIPTION_EVENTS, written[1:])
+    assert [one.source.offset for one in plan_repair(topics, now_ms()).added] == [0, 1]
 
 
 async def test_what_the_service_has_not_reached_is_left_to_it(topics):

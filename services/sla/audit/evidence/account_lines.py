@@ -74,6 +74,7 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
     for number, line in enumerate(own.terms, 1):
         event = line.event
         assert isinstance(event, events.TermsPublished)  # noqa: S101
+        event = replace(event, only_affected=False, plan_changes=None)  # they tell of other customers
         day = event.effective_on
         on_date[day] += 1
         version = f"{day}" if on_date[day] == 1 else f"{day}.{on_date[day]}"
