@@ -7169,6 +7169,14 @@ components:
           default: true
           anyOf:
           - type: boolean
+        only_affected:
+          type: boolean
+          default: false
+        plan_changes:
+          type: object
+          additionalProperties:
+            type: string
+          default: null
       required:
       - type
       - version
@@ -7202,6 +7210,14 @@ components:
           default: true
           anyOf:
           - type: boolean
+        only_affected:
+          type: boolean
+          default: false
+        plan_changes:
+          type: object
+          additionalProperties:
+            type: string
+          default: null
       required:
       - type
       - version
@@ -7240,6 +7256,14 @@ components:
           type: integer
           minimum: 3
           default: 3
+        only_affected:
+          type: boolean
+          default: false
+        plan_changes:
+          type: object
+          additionalProperties:
+            type: string
+          default: null
       required:
       - type
       - version

@@ -21,7 +21,7 @@ class Raw(str):
     """JSON that is written as it stands."""
 
 
-TEXTS = ("08:00", "17:00", "24:00", "30m", "1h", "1bd", "9999h", "0bd", "Europe/Zurich")
+TEXTS = ("08:00", "17:00", "24:00", "30m", "1h", "1bd", "9999h", "0bd", "Europe/Zurich", "2026-11", "2099-12")
 IDS = {
     "account": ("A-1", "A-1", "A-2"),
     "subscription": ("S-1", "S-1", "S-2"),

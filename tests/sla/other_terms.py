@@ -70,3 +70,16 @@ def run_year(terms, *outages, starts_on="2026-01-01", **subscription):
     story.observe(f"{starts_on} 00:00", "2027-01-01 00:00", *outages)
     story.pass_time("2027-01-01 06:00")
     return story
+
+
+def run_targets(terms, *recorded, starts_on="2026-11-01", until="2026-12-01", **outages):
+    """A subscription with a target for each of `outages`, closed up to `until`. The events `recorded` come
+    before the close."""
+    story = subscribed(terms, starts_on, targets=tuple(outages))
+    for target, its in outages.items():
+        story.record(state(f"{starts_on} 00:00", "up", target), observed(f"{until} 06:00", target))
+        for start, end in its:
+            story.record(state(start, "down", target), state(end, "up", target))
+    story.record(*recorded)
+    story.pass_time(f"{until} 06:00")
+    return story

@@ -87,6 +87,5 @@ def last_outage_date(
         removed = end_of_removed_downtime(view, month, now)
         if has_shortfall or removed:
             ends = ends_of_counted_downtime(view, month, findings.spans, findings.outages, findings.ends)
-            if last := max([removed or 0, *ends]):
-                days.append(calendar.local_date(last, view.zone))
+            days += [calendar.local_date(end, view.zone) for end in (removed, *ends) if end]
     return max(days, default=None)

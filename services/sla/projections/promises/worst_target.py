@@ -50,20 +50,29 @@ def with_only(view: SubscriptionView, target: str) -> SubscriptionView:
 
 def rank(
     total: int, figures: MonthFigures | QuarterFigures, uptime: UptimeTerms | None
-) -> tuple[int, Fraction]:
+) -> tuple[Fraction | int, ...]:
     """Returns a key that sorts the worst target first: the highest credit `total`, then the lowest uptime.
 
-    A target of which nothing was measured comes last, so that it cannot hide the figures of the others.
+    A target of which nothing was measured comes last, so that it cannot hide the figures of the others. The
+    key ends with the remaining figures, because no result may depend on a name: evidence renames targets.
     """
     measured_ms = measured_time(figures, excluded_is_up(uptime))
-    return -total, Fraction(-figures.down_ms, measured_ms) if measured_ms else Fraction(1)
+    share_down = Fraction(figures.down_ms, measured_ms) if measured_ms else -1
+    return (
+        -total,
+        -share_down,
+        -figures.down_ms,
+        -figures.window_ms,
+        figures.unmeasured_ms,
+        figures.excluded_ms,
+    )
 
 
 def choose_worst(view: SubscriptionView, month: date, verdicts: list[Verdict]) -> Verdict:
     """Returns the verdict of the worst target at the subscription's prices; among equals, the first."""
     uptime = view.terms_of(month).terms.uptime
 
-    def rank_verdict(one: Verdict) -> tuple[int, Fraction]:
+    def rank_verdict(one: Verdict) -> tuple[Fraction | int, ...]:
         total = shortfall_credit(view, month, one.shortfall).total if one.shortfall else 0
         return rank(total, one.figures.longer or one.figures, uptime)
 
