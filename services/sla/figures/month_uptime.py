@@ -139,7 +139,7 @@ def claim_deadline(history: History, view: SubscriptionView, month: date, now: i
     day: date | None = last_date_of_period(view, month, promise)
     if last in view.subscription.months:
         shortfall = judge_month(view, last, now).shortfall
-        day = shortfall and (shortfall.claim_from or day)
+        day = (shortfall.claim_from or day) if shortfall else None
     else:
         present = replace(view, targets=PresentTimelines(history.targets, now), cache={})
         start, end = period_bounds(view, month)
