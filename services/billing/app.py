@@ -200,7 +200,7 @@ async def _run(
         ),
         "brand": BRANDS.follow(engine, support, partial(heartbeat.beat, "brand")),
         "ibans": ibans.run(partial(heartbeat.beat, "ibans")),
-        "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
+        "gauges": _update_gauges(kafka, engine, subscriber, CREDITS_ONLY_TOPICS, clock, heartbeat),
     }
     if settings.email_invoices:
         beat, email = partial(heartbeat.beat, "invoice emails"), invoice_emails.c
