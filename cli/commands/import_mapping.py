@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Collection, Sequence
+from functools import partial
 
 import click
 
-from garant.client import BILLING
+from garant.client import BILLING, STATUS
 from shared.customer_import.columns import CHOICE_COLUMNS, FIELDS
 from shared.customer_import.findings import finding
 from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
 from shared.customer_import.remembered import fetch_options
 from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
+from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.dates import DateOrder
+from shared.user_input.sheets.amounts import Separator
 from shared.user_input.sheets.tables import TableUnreadable
 from shared.user_input.words import fold_text
 
@@ -26,9 +29,11 @@ def read_with_mapping(
     no_remembered: bool,
     value_pairs: Sequence[str] = (),
     date_order: DateOrder | None = None,
+    separator: Separator | None = None,
+    currency: str | None = None,
 ) -> Sheet:
     """The options overrule what is remembered, and a warning names the rest. Raises TableUnreadable."""
-    columns = SheetColumns(data, lambda: bool(fetch_plans(BILLING)))
+    columns = SheetColumns(data, lambda: bool(fetch_plans(BILLING)), partial(has_targets, STATUS))
     given = dict(_read_pair(pair, columns.samples) for pair in pairs)
     stored = fetch_options(BILLING, () if no_remembered else columns.samples)
     kept = {
@@ -39,6 +44,7 @@ def read_with_mapping(
     used = [f"--column {shlex.quote(f'{header}={name}')}" for header, name in kept.items()]
     used += [f"--price-per {stored.price_per}"] if stored.price_per and not price_per else []
     used += [f"--date-order {stored.date_order}"] if stored.date_order and not date_order else []
+    used += [f"--amount-separator {stored.separator}"] if stored.separator and not separator else []
     values = {name: dict(meant) for name, meant in stored.values.items()}
     used += [
         f"--value {shlex.quote(f'{name}:{typed}={value}')}"
@@ -47,8 +53,9 @@ def read_with_mapping(
     ]
     for name, typed, value in map(_read_value, value_pairs):
         values.setdefault(name, {})[typed] = value
+    said = kept | given, price_per or stored.price_per, values, date_order or stored.date_order
     options = SheetOptions(
-        stored.zone, kept | given, price_per or stored.price_per, values, date_order or stored.date_order
+        stored.zone, *said, separator or stored.separator, stored.country, currency or stored.currency
     )
     try:
         sheet = read_mapped_sheet(columns, options)

@@ -137,11 +137,33 @@ LOOSE_HEADERS = {
 }
 """Headers of hand-typed lists. They come last, and not in a sheet that a script may rely on."""
 
+WORDED_HEADERS = {
+    "account": _words(
+        "account no, account number, account ref, customer code, customer ref, client no, client number, "
+        "client code, client ref, Debitorennummer, Debitoren-Nr, code client"
+    ),
+    "name": _words("client name, account name, business name, organisation, organization"),
+    "price": _words("subscription fee, subscription price"),
+    "term": _words("invoiced, invoicing, invoice frequency"),
+    "starts_on": _words(
+        "contract start date, subscription start, subscription start date, service start, go-live, "
+        "go-live date, début du contrat, inizio contratto"
+    ),
+    "product": _words("product name, service, Produkt, Produktname, Dienst, produit, prodotto, servizio"),
+    "targets": _words("products, services, components, Produkte, Dienste, produits, prodotti, servizi"),
+    "plan": _words("SLA, SLA tier, SLA type"),
+    "email": _words("emails, email addresses, accounts email, finance email"),
+    "contacts": (),
+    "contact_name": (),
+}
+"""The fields that `header_words` recognises, with further headers. Garant 0.4.0 ignored these."""
+
 PRICE_COLUMNS = ("price", "monthly_price", "yearly_price")
 """The price of a billing period, and the amounts from which it can be calculated."""
 
 FIELDS = (
     *dict.fromkeys(("subscription", "account", *PRICE_COLUMNS, *COLUMNS)),
+    "product",
     *PLAN_COLUMN,
     *DETAIL_COLUMNS,
 )

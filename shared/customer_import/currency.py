@@ -8,22 +8,34 @@ from msgspec import structs
 
 from garant.client import ServiceClient
 from shared.customer_import.findings import finding
-from shared.customer_import.known_subscriptions import fetch_known, match_known, match_names
+from shared.customer_import.known_subscriptions import fetch_known, match_rows
 from shared.customer_import.sheet import Sheet, SheetRow
 
 
 def find_rows_without_currency(sheet: Sheet, billing: ServiceClient) -> list[SheetRow]:
     """The rows that would start a subscription with a price in no currency. Raises RequestRefused."""
-    priced = (row for row in sheet.rows if "price" in row.values and not (row.strict or row).problems)
-    rows = [row for row in priced if "currency" not in row.values]
-    known = fetch_known(billing) if rows else {}
-    pairs = zip(rows, match_known(match_names(rows, known, billing), known), strict=True)
-    return [row for row, matched in pairs if matched.subscription not in known and not matched.is_skipped]
+    if not any(_lacks_currency(row) or _lacks_currency(row.earlier or row) for row in sheet.rows):
+        return []
+    known = fetch_known(billing)
+    return [
+        row
+        for row, one in zip(sheet.rows, match_rows(sheet.rows, known, billing), strict=True)
+        if _lacks_currency(one) and one.subscription not in known and not (one.problems or one.is_skipped)
+    ]
+
+
+def _lacks_currency(row: SheetRow) -> bool:
+    return "price" in row.values and "currency" not in row.values
+
+
+def _fill(row: SheetRow, currency: str) -> SheetRow:
+    earlier = row.earlier and _fill(row.earlier, currency)
+    return structs.replace(row, values=row.values | {"currency": currency}, earlier=earlier)
 
 
 def fill_currency(sheet: Sheet, rows: Sequence[SheetRow], currency: str) -> Sheet:
     """The sheet with `currency` in these of its rows, and a warning that says so."""
-    filled = {row.line: structs.replace(row, values=row.values | {"currency": currency}) for row in rows}
+    filled = {row.line: _fill(row, currency) for row in rows}
     warning = finding(
         "currency_assumed", currency=currency, count=len({row.subscription or row.line for row in rows})
     )

@@ -27,7 +27,7 @@ def _normalize_name(name: str) -> str:
     return plain_text(name).casefold().replace(" ", "")
 
 
-def _make_id(name: str) -> str:
+def make_id(name: str) -> str:
     """Such as "mueller-soehne-gmbh". A digest stands for what an ID cannot hold: another script, or a long
     name's end."""
     folded = fold_text(plain_text(name).lower().translate(_UMLAUTS))
@@ -38,18 +38,30 @@ def _make_id(name: str) -> str:
     return f"{id[:_LONGEST].rstrip('-') or 'customer'}-{digest}"
 
 
+def drop_guessed_accounts(rows: list[SheetRow], names: Mapping[str, str]) -> list[SheetRow]:
+    """A column that is only guessed to hold customer IDs must not double a customer who has another ID."""
+    listed = {row.values.get("account") for row in rows}
+    others = {make_id(name or account) for account, name in names.items() if account not in listed}
+    return [
+        structs.replace(row, values={name: one for name, one in row.values.items() if name != "account"})
+        if row.values.get("account") not in names and make_id(row.values.get("name", "")) in others
+        else row
+        for row in rows
+    ]
+
+
 def find_accounts(rows: list[SheetRow], names: Mapping[str, str], accounts: Iterable[str]) -> list[SheetRow]:
     """The rows, each with an account or a problem. `names` are those of billing's customers by account, and
     `accounts` include those that have no name."""
     by_name, by_id, by_stem = defaultdict[str, list[str]](list), dict[str, str](), dict[str, str]()
     for account, name in (dict.fromkeys(accounts, "") | dict(names)).items():
         by_name[_normalize_name(name or account)].append(account)
-        by_id[account.lower()] = by_id[_make_id(name or account)] = account
-        by_stem[_LEGAL_FORM.sub("", _make_id(name or account))] = name or account
+        by_id[account.lower()] = by_id[make_id(name or account)] = account
+        by_stem[_LEGAL_FORM.sub("", make_id(name or account))] = name or account
     made, spellings = dict[str, str](), defaultdict[str, dict[str, str]](dict)
     for name in (row.values["name"] for row in rows):
         key = _normalize_name(name)
-        spellings[made.setdefault(key, _make_id(name))][key] = name
+        spellings[made.setdefault(key, make_id(name))][key] = name
 
     def place(row: SheetRow) -> SheetRow:
         name, warnings = row.values["name"], row.warnings

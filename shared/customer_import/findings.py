@@ -17,6 +17,15 @@ MESSAGES = {
         "the subscription of account {account} is unclear, as billing has {ids}; add a column of "
         "subscription IDs"
     ),
+    "product_twice": (
+        "account {account} has several rows for the product {product!r}; keep one, or add a column of "
+        "subscription IDs"
+    ),
+    "which_product": (
+        "the product {product!r} may be new, or the subscription {ids}; name that subscription's product "
+        "with `garant subscription product`, and give it a row with that name"
+    ),
+    "unknown_in_list": "no target {target!r} is monitored; add it, or correct or map {typed!r}",
     "which_customer": (
         "{name!r} cannot be told from {others}; spell it the same if it is the same customer, or else give "
         "it an ID in a column 'customer ID'"
@@ -72,10 +81,16 @@ MESSAGES = {
         "that keep it"
     ),
     # A warning, or a reason where only known targets are allowed
-    "unknown_target": "no target {target!r} is monitored; add it, or correct the name",
+    "unknown_target": (
+        "no target {target!r} is monitored; add it, correct the name, or give --value "
+        "'targets:{target}=ID,ID'"
+    ),
     "misspelled_target": "no target {target!r} is monitored; did you mean {nearest!r}?",
     # Warnings about a row
     "price_rounded": "{amount} a year gives no whole cents for the billing period; it is rounded to {price}",
+    "product_named": "the existing subscription {ids} becomes {product!r}; check its targets ({targets})",
+    "product_added": "{product!r} becomes a new subscription beside {ids}, which is not in the file",
+    "email_chosen": "all addresses become contacts, and the one for invoices is {address}",
     "known_customer": "{name!r} is taken to be the existing customer {account}",
     "name_kept": "the customer keeps the name {current!r}; to change it, map the column to name",
     "similar_customer": "{name!r} becomes a new customer; if it is {other!r}, write that name",
@@ -108,6 +123,15 @@ MESSAGES = {
         "column 'contacts' with their addresses"
     ),
     "email_without_contact": "statements go only to contacts; to send them, import the emails as 'contacts'",
+    "which_separator": (
+        "is {typed!r} {first} or {second}? Answer for the whole column with --amount-separator thousands or "
+        "--amount-separator decimal"
+    ),
+    "standard_plan": "subscriptions whose SLA 'Standard' is read as the base terms: {count}",
+    "unmonitored_targets": (
+        "subscriptions with a target that is not monitored: {count}. If your terms count unmeasured time as "
+        "downtime, their uptime is 0 %"
+    ),
     "total_row": "line {line} is a total, and is not imported",
     "list_prices": "an export of list prices knows no discounts; correct the price where a customer has one",
     "ignored_column": "the column {header!r} is unknown, and is not imported",

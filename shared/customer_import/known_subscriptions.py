@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 
 from msgspec import structs
 
@@ -10,9 +10,10 @@ from garant.client import ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
 from shared.customer_import.columns import INVOICED_COLUMNS, PRICE_COLUMNS
-from shared.customer_import.customer_names import find_accounts
-from shared.customer_import.findings import finding
+from shared.customer_import.customer_names import drop_guessed_accounts, find_accounts, make_id
+from shared.customer_import.findings import Finding, finding
 from shared.customer_import.period_prices import convert_price
+from shared.customer_import.products import fold_product, match_products, narrow_down
 from shared.customer_import.sheet import SheetRow
 
 
@@ -24,8 +25,79 @@ def match_subscriptions(rows: list[SheetRow], billing: ServiceClient) -> list[Sh
         return rows
     known = fetch_known(billing)
     names = billing.call(GET_CUSTOMER_NAMES) if any("name" in row.guessed for row in rows) else {}
-    rows = match_known(match_names(rows, known, billing), known)
-    return [_keep_name(row, known.get(row.subscription), names) for row in rows]
+    return [_keep_name(row, known.get(row.subscription), names) for row in match_rows(rows, known, billing)]
+
+
+def match_rows(
+    rows: list[SheetRow], known: dict[str, SubscriptionResponse], billing: ServiceClient
+) -> list[SheetRow]:
+    """Matches each row with and without the guesses from its headers' words, and takes the reading that
+    counts. Raises RequestRefused."""
+    if any("account" in row.worded for row in rows):
+        accounts = {one.account: "" for one in known.values()}
+        rows = drop_guessed_accounts(rows, accounts | billing.call(GET_CUSTOMER_NAMES))
+    rows = match_known(_read_as_products(match_names(rows, known, billing), known), known)
+    # Earlier releases refused a customer's second product, so no script relies on how they read such a sheet.
+    sold = {(row.values["account"], fold_product(row)) for row in rows if _is_product(row)}
+    if len(sold) > len(dict(sold)) or not any(row.earlier for row in rows):
+        return rows
+    earlier = match_known(match_names([row.earlier or row for row in rows], known, billing), known)
+    with_products = {one.account for one in known.values() if one.product}
+    pairs = [
+        (known[row.subscription].product, row.values.get("product"))
+        for row in rows
+        if row.subscription in known
+    ]
+    # The template's own header counts too, unless the sheet has been imported without it.
+    is_template = rows[0].worded.get("product") == "product" and (not pairs or any(a == b for a, b in pairs))
+    return [
+        row
+        if _is_product(row) and row.values["account"] in with_products
+        else _choose_reading(row, one, known, is_template)
+        for row, one in zip(rows, earlier, strict=True)
+    ]
+
+
+def _read_as_products(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) -> list[SheetRow]:
+    """A column "Products" passes for targets while no customer has two rows. For a customer whose products
+    were imported as rows, it must not turn one of them into another."""
+    accounts = {
+        one.account for one in known.values() if one.subscription.endswith(f"-{make_id(one.product)}")
+    }
+    return [
+        structs.replace(
+            row, values={"product" if name == "targets" else name: one for name, one in row.values.items()}
+        )
+        if "targets" in row.worded
+        and "product" not in row.values
+        and not row.subscription
+        and row.values.get("account") in accounts
+        else row
+        for row in rows
+    ]
+
+
+def _is_product(row: SheetRow) -> bool:
+    """Whether the sheet tells the row's subscription by its customer and product."""
+    return {"account", "product"} <= row.values.keys() and not (row.earlier or row).subscription
+
+
+def _choose_reading(
+    row: SheetRow, earlier: SheetRow, known: dict[str, SubscriptionResponse], keeps_product: bool
+) -> SheetRow:
+    """A row that can be imported without the guesses from its headers' words may come from a script that
+    relies on these columns being ignored."""
+    current, values, warnings = known.get(earlier.subscription), earlier.values, earlier.warnings
+    can_start = {"account", "price", "term", "starts_on"} <= values.keys() and row.subscription not in known
+    if row.worded and (earlier.problems or not (current or can_start)):
+        return row
+    if keeps_product and "product" in row.values:
+        values = values | {"product": row.values["product"]}
+    for name in sorted(row.worded.keys() - row.empty):
+        field = "price" if name in PRICE_COLUMNS else name
+        if row.values.get(field, "?") not in (values.get(field), str(getattr(current, field, ""))):
+            warnings += (finding("unmapped_column", name, header=row.worded[name]),)
+    return structs.replace(earlier, values=values, warnings=warnings)
 
 
 def _keep_name(row: SheetRow, known: SubscriptionResponse | None, names: dict[str, str]) -> SheetRow:
@@ -69,11 +141,26 @@ def match_known(rows: list[SheetRow], known: dict[str, SubscriptionResponse]) ->
     by_account = defaultdict[str, list[SubscriptionResponse]](list)
     for one in known.values():
         by_account[one.account].append(one)
-    counts = Counter(row.values.get("account") for row in rows if not row.subscription)
+    groups, products = defaultdict[str, list[SheetRow]](list), dict[int, tuple[str, Finding | None]]()
+    for row in rows:
+        if "account" in row.values and not row.subscription:
+            groups[row.values["account"]].append(_convert_price(row, None))
+    taken = {*known, *groups, *(row.subscription for row in rows)}
+    for id, group in groups.items():
+        if any("product" in row.values for row in group):
+            products |= zip(
+                (row.line for row in group), match_products(group, by_account[id], taken), strict=True
+            )
 
     def match(row: SheetRow) -> SheetRow:
         account = row.values.get("account")
-        if account and not row.subscription and counts[account] > 1:
+        if row.line in products and not row.problems:
+            id, said = products[row.line]
+            found = {"warnings": (*row.warnings, said)} if id else {"problems": (said,)}
+            row = structs.replace(
+                row, subscription=id, values=row.values | {"subscription": id}, **(found if said else {})
+            )
+        elif account and not row.subscription and len(groups[account]) > 1 and row.line not in products:
             # Without IDs, even two rows that are the same may be two subscriptions.
             twice = finding("account_twice", "account", account=account)
             row = structs.replace(row, problems=(*row.problems, twice))
@@ -101,9 +188,7 @@ def _choose_row(row: SheetRow, strict: SheetRow, known: dict[str, SubscriptionRe
 
 def _find_id(row: SheetRow, own: list[SubscriptionResponse], is_taken: bool) -> SheetRow:
     """An account's first subscription gets the account's ID, unless another subscription has taken it."""
-    account = row.values["account"]
-    same_start = [one for one in own if str(one.starts_on) == row.values.get("starts_on")]
-    meant = same_start or [one for one in own if one.ends_on is None] or own
+    account, meant = row.values["account"], narrow_down(row, own)
     if len(meant) > 1 or (is_taken and not own):
         ids = ", ".join(one.subscription for one in meant) or account
         return structs.replace(row, problems=(finding("which_subscription", account=account, ids=ids),))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
+from copy import copy
 from difflib import get_close_matches
 
 from garant.client.fields import ID
@@ -21,10 +22,11 @@ from shared.customer_import.columns import (
     TERMS,
 )
 from shared.customer_import.findings import Finding, finding
+from shared.customer_import.header_words import drop_asides, guess_by_words
 from shared.customer_import.period_prices import find_period_currency, guess_period_price
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.sheets.headers import Column, KnownColumns, find_unit
-from shared.user_input.sheets.tables import read_grid, sample_columns
+from shared.user_input.sheets.tables import read_grid, sample_columns, select_columns
 from shared.user_input.words import fold_text, nearest
 
 CONTRACT_LENGTH = re.compile(
@@ -38,6 +40,9 @@ _NAME_OR_ID = KnownColumns(
     {"account": ("Konto", "compte", "conto", "customer", "Kunde", "client", "cliente")}
 )
 _LENGTH = KnownColumns({"term": LENGTH_HEADERS})
+_ANY_EMAIL = KnownColumns(
+    {"email": ("emails", "email address", "E-Mail-Adresse", "adresse e-mail", "indirizzo e-mail", "courriel")}
+)
 _LAST_RANK = 1_000
 
 
@@ -47,9 +52,13 @@ class SheetColumns:
     `is_native` is true where a header plainly names the subscription. Scripts may have been importing such a
     file since before we read statuses and seats, so these must neither stop it nor change it unannounced.
     `loose` has the headers that Garant 0.3.0 ignored or read as IDs, such as MRR and "Customer since".
+    `worded` has the headers that are recognised by their words, and `earlier` the columns without these
+    guesses, as Garant 0.4.0 read them. `has_targets` tells whether any of some cells names a target.
     """
 
-    def __init__(self, data: bytes, has_plans: Callable[[], bool]) -> None:
+    def __init__(
+        self, data: bytes, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool] = any
+    ) -> None:
         self.grid = read_grid(data, COLUMNS, required=("subscription",), any_header=True)
         self.samples = sample_columns(self.grid)
         self._guessed, self._notes = dict[str, Column](), dict[str, Finding]()
@@ -75,6 +84,53 @@ class SheetColumns:
                 self._notes[header] = finding("unmapped_column", one.name, header=header)
         self._guess_period()
         self._pass_over_seconds()
+        self.worded = dict[str, str]()
+        self.earlier: SheetColumns = copy(self)
+        self.worded = self._guess_by_words(has_plans, has_targets)
+        self.loose = self.loose | self.worded.keys()
+        self._guessed = self._guessed | {
+            header: Column(name, self.grid.labels.index(header), _LAST_RANK)
+            for header, name in self.worded.items()
+        }
+
+    def _guess_by_words(
+        self, has_plans: Callable[[], bool], has_targets: Callable[[list[str]], bool]
+    ) -> dict[str, str]:
+        """Guesses only the fields that no column has yet, and that only one header names."""
+        fields = self.list_fields({})
+        for header in self._headers_of("contacts"):
+            if self.samples[header] and "@" not in "".join(self.samples[header]):
+                fields[header] = ""
+        taken = set(fields.values())
+        taken.update(PRICE_COLUMNS if taken.intersection(PRICE_COLUMNS) else ())
+        taken.update(["product"] if "price_id" in taken else ())  # an export names the product of each item
+        found = dict[str, list[str]]()
+        for header in (one for one in fields if not fields[one] and one not in self._notes):
+            name = guess_by_words(header, self.samples[header])
+            if name == "targets" and "subscription" not in taken and self._tells_rows_apart(header):
+                name = "product"
+            if name in taken or (self.is_native and name not in ("product", *PRICE_COLUMNS)):
+                continue
+            if name == "plan" and not has_plans():
+                self._notes[header] = finding("no_plans", header=header)
+            elif name != "targets" or has_targets(self.samples[header]):
+                found.setdefault(name, []).append(header)
+        worded = {headers[0]: name for name, headers in found.items() if len(headers) == 1}
+        if "contact_name" in found and "contacts" not in {*taken, *found}:
+            # Beside a person's name, "Email" is that person's address.
+            emails = (one for one, name in (fields | worded).items() if name == "email")
+            worded |= {one: "contacts" for one in emails if is_any_email(one)}
+        return worded
+
+    def _tells_rows_apart(self, header: str) -> bool:
+        """Whether a customer has rows that differ in this column, and no other column names products."""
+        keys = [self._guessed[one] for one in self._headers_of("account") + self._headers_of("name")]
+        if not keys or any(guess_by_words(*one) == "product" for one in self.samples.items()):
+            return False
+        columns = {"key": keys[:1], "product": [Column("product", self.grid.labels.index(header), 0)]}
+        cells = (row.cells for row in select_columns(self.grid, columns).rows if row.cells["key"])
+        sold = {(fold_text(one["key"]), fold_text(one["product"])) for one in cells}
+        return len(sold) > len(dict(sold))
 
     def _headers_of(self, name: str) -> list[str]:
         return [header for header, one in self._guessed.items() if one.name == name]
@@ -163,7 +219,8 @@ class SheetColumns:
             place = labels.index(header)
             rank = 0 if header in chosen or not name else self._guessed[header].rank
             has_time = name in DATE_COLUMNS and ":" in "".join(self.samples[header])
-            unit = find_unit(self.grid.names[place]) if has_time or name in PRICE_COLUMNS else ""
+            words = drop_asides(header) if header in self.worded else self.grid.names[place]
+            unit = find_unit(words) if has_time or name in PRICE_COLUMNS else ""
             unit = unit or (find_period_currency(header) if name in PRICE_COLUMNS else "")
             was_ignored = self.is_native and header not in chosen and header not in self._plain
             is_optional = was_ignored and name not in INVOICED_COLUMNS
@@ -209,6 +266,11 @@ class SheetColumns:
                 yield finding("ignored_column", header=header)
         if "price_id" in read:
             yield finding("list_prices")
+
+
+def is_any_email(header: str) -> bool:
+    """Whether a header such as "Email" leaves open whether its addresses are for invoices or of contacts."""
+    return bool(_ANY_EMAIL.count([header]))
 
 
 def resembles_subscription(header: str) -> bool:

@@ -11,13 +11,14 @@ from shared.web.refusals import ignore_refusal
 
 
 def fetch_options(billing: ServiceClient, headers: Collection[str]) -> SheetOptions:
-    """The time zone, and the mapping remembered for these headers. A sheet that gains a column keeps its
-    mapping. Raises RequestRefused."""
+    """The vendor's region, and the mapping remembered for these headers. A sheet that gains a column keeps
+    its mapping. Raises RequestRefused."""
     with ignore_refusal(404):
         settings = billing.call(GET_IMPORT_SETTINGS)
         fitting = [one for one in settings.mappings if set(one.headers) <= set(headers)]
         if not fitting:
-            return SheetOptions(settings.zone)
+            return SheetOptions(settings.zone, country=settings.country, currency=settings.currency)
         best = max(fitting, key=lambda one: len(one.headers))
-        return SheetOptions(settings.zone, dict(best.columns), best.price_per, best.values, best.date_order)
+        said = dict(best.columns), best.price_per, best.values, best.date_order, best.separator
+        return SheetOptions(settings.zone, *said, settings.country, settings.currency)
     return SheetOptions()  # billing has not been upgraded yet

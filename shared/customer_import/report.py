@@ -53,7 +53,7 @@ class RowResult(Struct):
     account: str = ""
     is_new: bool = False
     changes: list[Change] = []
-    """Of a new subscription only its end, the billing address and the contacts."""
+    """Of a new subscription only its product, its end, the billing address and the contacts."""
     problems: list[Finding] = []
     warnings: list[Finding] = []
     price: Price | None = None

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import cache, partial
 from typing import NamedTuple, TypeVar, cast
 
 from msgspec import convert
@@ -42,8 +43,10 @@ from shared.customer_import.report import (
     RowResult,
 )
 from shared.customer_import.sheet import Sheet
-from shared.customer_import.targets import FoundTargets, find_targets
+from shared.customer_import.targets import find_targets
 from shared.targets.names import TargetNames
+from shared.terms.plan_names import fetch_plans
+from shared.user_input.words import fold_text
 
 Progress = Callable[[int, int], None]
 """Gets how many steps are done, and of how many."""
@@ -51,6 +54,7 @@ Progress = Callable[[int, int], None]
 _Checked = TypeVar("_Checked", bound=CheckedResponse)
 
 _COUNTED = (
+    "standard_plan",
     "no_targets",
     "targets_from_today",
     "targets_from_start",
@@ -145,6 +149,7 @@ class _Import:
             # Billing of an earlier release refuses these fields, so they are sent only where they are set.
             row.body |= {name: value for name, value in choices._asdict().items() if value}
         self._find_targets(known_targets)
+        self._read_standard_plans()
         self._find_accounts()
         has_only_emails = any(row.source.values.get("email") and not row.contacts for row in self._rows)
         if has_only_emails and not services.billing.call(GET_SELLER).invoiced_here:
@@ -157,7 +162,8 @@ class _Import:
 
     def _find_targets(self, must_be_known: bool) -> None:
         rows = [row for row in self._rows if "targets" in row.source.values]
-        if not rows:
+        products = [row for row in self._rows if "product" in row.body and "targets" not in row.body]
+        if not rows and not products:
             return
         try:
             listed = self._services.status.read_all(LIST_TARGETS)
@@ -168,20 +174,33 @@ class _Import:
                 raise
             self._warnings.append(finding("targets_unchecked", reason=error))
             names = None
-        known, found = TargetNames(names or {}), dict[str, FoundTargets]()
+        find, unmeasured = cache(partial(find_targets, known=TargetNames(names or {}))), 0
+        for row in products if names and not rows else ():
+            ids, unknown, problems = find(row.body["product"].rstrip("."))
+            if ids and not unknown and not problems and removed.isdisjoint(ids):
+                row.body["default_targets"] = ids
         for row in rows:
-            text = row.source.values["targets"]
-            if text not in found:
-                found[text] = find_targets(text, known)
-            row.body["targets"], unknown, problems = found[text]
+            row.body["targets"], unknown, problems = find(row.source.values["targets"])
             row.result.problems += problems
-            if names is not None:
-                (row.result.problems if must_be_known else row.result.warnings).extend(unknown)
-                row.result.warnings += [
-                    finding("unknown_target", "targets", target=one)
-                    for one in found[text].ids
-                    if one in removed
+            if unknown and (must_be_known or "targets" in row.source.worded):
+                row.result.problems += unknown
+            elif names is not None:
+                gone = [one for one in row.body["targets"] if one in removed]
+                row.result.warnings += unknown + [
+                    finding("unknown_target", "targets", target=one) for one in gone
                 ]
+                unmeasured += bool(row.is_wanted and (unknown or gone))
+        if unmeasured:
+            self._warnings.append(finding("unmonitored_targets", count=unmeasured))
+
+    def _read_standard_plans(self) -> None:
+        """In a column "SLA", "Standard" means the base terms, unless a plan has that word in its name."""
+        guessed = (row for row in self._rows if "plan" in row.source.worded)
+        rows = [row for row in guessed if fold_text(row.body.get("plan", "")).rstrip(".") == "standard"]
+        if rows and "standard" not in fold_text(" ".join(fetch_plans(self._services.billing))):
+            for row in rows:
+                row.body["plan"] = ""
+                row.result.warnings.append(finding("standard_plan"))
 
     def _find_accounts(self) -> None:
         """A row need not name the account of a subscription that billing has."""

@@ -28,19 +28,14 @@ from shared.customer_import.columns import (
 )
 from shared.customer_import.derived_values import derive_end, derive_price, derive_start, derive_term
 from shared.customer_import.findings import Finding, finding
-from shared.customer_import.mapping import CONTRACT_LENGTH, SheetColumns
+from shared.customer_import.mapping import CONTRACT_LENGTH, ColumnsUnclear, SheetColumns, is_any_email
 from shared.customer_import.period_prices import PriceBasis, find_period, is_revenue
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import DateOrder, find_date_order, read_date, read_local_date
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.numbers import (
-    DecimalMark,
-    find_currency,
-    find_decimal_mark,
-    read_amount,
-    read_currency,
-)
+from shared.user_input.numbers import DecimalMark, find_currency, find_decimal_mark, read_currency
+from shared.user_input.sheets.amounts import Separator, read_sheet_amount
 from shared.user_input.sheets.tables import Row, Table, begins_like_total, select_columns
 from shared.user_input.words import fold_text, plain_text, read_choice, read_language
 
@@ -50,6 +45,10 @@ MAX_CONTACTS = 100
 _ID = re.compile(ID)
 _DOUBTS = ("price_per", "longer_period")
 _MAX_TEXT = 300
+_MAX_PRODUCT = 100
+_PAYS_INVOICES = re.compile(
+    r"account|billing|invoic|financ|payable|ap@|rechnung|buchhaltung|compta|fa[ct]tur"
+)
 
 
 class SheetRow(Struct, frozen=True):
@@ -72,6 +71,9 @@ class SheetRow(Struct, frozen=True):
     guessed: dict[str, str] = {}
     strict: SheetRow | None = None
     """The row without the loose guesses, whose headers are in `guessed` by field. Only with an ID."""
+    worded: dict[str, str] = {}
+    earlier: SheetRow | None = None
+    """The row without the guesses from a header's words. Those headers are in `worded` by field."""
 
 
 class Sheet(Struct, frozen=True):
@@ -86,13 +88,16 @@ class SheetOptions(Struct, frozen=True):
     """How to read a sheet. Timestamps need the `zone`. `columns` has the field that a person chose for a
     header, or "" to ignore it. `price_per` is "seat", "subscription", or "" until somebody has said.
     `values` has, by field, what to read in place of a typed value. `date_order` is for a sheet whose dates do
-    not show theirs."""
+    not show theirs, and `separator` for amounts that the vendor's `country` and `currency` leave open."""
 
     zone: str = ""
     columns: dict[str, str] = {}
     price_per: str = ""
     values: dict[str, dict[str, str]] = {}
     date_order: DateOrder | None = None
+    separator: Separator | None = None
+    country: str = ""
+    currency: str = ""
 
 
 def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sheet:
@@ -109,7 +114,11 @@ def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_review
     fields, loose = columns.list_fields(options.columns), columns.loose - options.columns.keys()
     guessed = {name: header for header, name in fields.items() if name and header in loose}
     ignored, strict = {header: "" for name, header in guessed.items() if name != "name"}, {}
-    if ignored and not is_reviewed:
+    worded, earlier = {name: header for name, header in guessed.items() if header in columns.worded}, {}
+    if columns.worded and not is_reviewed:
+        with suppress(ColumnsUnclear):
+            earlier = {row.line: row for row in read_mapped_sheet(columns.earlier, options).rows}
+    elif ignored and not is_reviewed:
         again = read_mapped_sheet(columns, structs.replace(options, columns=options.columns | ignored))
         strict = {row.line: row for row in again.rows if row.subscription or "account" in row.values}
     are_guessed = DETAIL_COLUMNS.keys().isdisjoint(options.columns.values())
@@ -126,7 +135,17 @@ def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_review
             is_whole = {per[name] for name in per if name in row.values} == {"subscription"}
             row = _apply_details(row, options.price_per or ("subscription" if is_whole else ""), is_lenient)
         row = _choose_amount(row, headers, per)
+        if (
+            "contacts" in row.values
+            and "email" not in table.columns
+            and is_any_email(worded.get("contacts", ""))
+        ):
+            row = _share_addresses(row)
+        row = structs.replace(row, earlier=earlier.get(row.line), worded=worded)
         rows.append(structs.replace(row, strict=strict.get(row.line), guessed=guessed))
+    unclear = (one for row in rows for one in row.problems if one.code == "ambiguous")
+    if amount := next((one for one in unclear if one.column in PRICE_COLUMNS), None):
+        warnings.append(finding("which_separator", amount.column, **amount.values))
     if count := sum("contact_name" in row.details and "contacts" not in row.values for row in rows):
         warnings.append(finding("contact_without_email", count=count))
     if typed := next(filter(CONTRACT_LENGTH.match, table.column("term")), None):
@@ -162,6 +181,20 @@ def _is_total(row: Row) -> bool:
     return bool(filled) and not any(filled) and begins_like_total(row.cells.get("name", ""))
 
 
+def _share_addresses(row: SheetRow) -> SheetRow:
+    """The only column of email addresses serves for contacts and for invoices. Of "eva@…; accounts@…", the
+    first gets the contact's name, and the second the invoices."""
+    contacts, warnings = list(row.values["contacts"]), row.warnings
+    payers = [one for one in contacts if _PAYS_INVOICES.match(one.address)]
+    people = [one for one in contacts if one not in payers]
+    email = (payers or people)[0].address if contacts else ""
+    if len(people) == 1 and not people[0].name:
+        contacts[contacts.index(people[0])] = people[0]._replace(name=row.details.get("contact_name", ""))
+    if len(contacts) > 1:
+        warnings += (finding("email_chosen", "email", address=email),)
+    return structs.replace(row, values=row.values | {"contacts": contacts, "email": email}, warnings=warnings)
+
+
 def _split_cell(name: str, cell: str) -> list[str]:
     return [
         one.strip() for one in (re.split(r"[,;\n]", cell) if name == "targets" else [cell]) if one.strip()
@@ -180,7 +213,7 @@ def _map_values(row: Row, values: dict[str, dict[str, str]]) -> Row:
 
 def _choose_readers(
     table: Table, options: SheetOptions, keeps_midnight: bool
-) -> dict[str, Callable[[str], Any]]:
+) -> dict[str, Callable[..., Any]]:
     # A column whose own dates do not tell the order follows the file's other dates.
     of_file = find_date_order(text for name in DATE_COLUMNS for text in table.column(name))
     read_day = partial(_read_day, zone=options.zone, keeps_midnight=keeps_midnight)
@@ -194,12 +227,16 @@ def _choose_readers(
         },
         "subscription": read_id,
         "account": read_id,
-        **{name: partial(_read_price, mark=find_decimal_mark(table.column(name))) for name in PRICE_COLUMNS},
+        **{
+            name: partial(_read_price, mark=find_decimal_mark(table.column(name)), options=options)
+            for name in PRICE_COLUMNS
+        },
         "currency": read_currency,
         "term": partial(read_choice, choices=TERMS),
         "deployment": partial(read_choice, choices=DEPLOYMENTS),
         "targets": str,
         "plan": partial(_read_text, most=MAX_PLAN),
+        "product": partial(_read_text, most=_MAX_PRODUCT),
         "language": read_language,
         "postal_code": _read_postal_code,
         "country": read_country,
@@ -212,7 +249,7 @@ def _choose_readers(
     }
 
 
-def _read_row(row: Row, table: Table, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
+def _read_row(row: Row, table: Table, readers: dict[str, Callable[..., Any]]) -> SheetRow:
     subscription = str(row.cells.get("subscription", ""))
     has_only_name = "name" in row.cells and ("account" not in row.cells or row.cells["name"])
     key = "subscription" if "subscription" in row.cells else "name" if has_only_name else "account"
@@ -223,7 +260,9 @@ def _read_row(row: Row, table: Table, readers: dict[str, Callable[[str], Any]]) 
     priced = ["price"] if row.cells.get("price") else list(filter(row.cells.get, amounts)) or amounts[:1]
     for name, text in row.cells.items():
         try:
-            if text and (name in priced or name not in PRICE_COLUMNS):
+            if text and name in priced:
+                values[name] = readers[name](text, currency=find_currency(row.cells.get("currency", "")))
+            elif text and name not in PRICE_COLUMNS:
                 values[name] = readers[name](text)
             elif name in (key, *priced) and name not in row.missing:
                 problems.append(finding("empty_cell", name))
@@ -327,8 +366,10 @@ def _read_count(text: str) -> int:
     return int(found[1])
 
 
-def _read_price(text: str, mark: DecimalMark | None) -> str:
-    price = read_amount(text, find_currency(text), decimal_mark=mark)
+def _read_price(
+    text: str, mark: DecimalMark | None, options: SheetOptions, currency: str | None = None
+) -> str:
+    price = read_sheet_amount(text, mark, currency or options.currency, options.country, options.separator)
     if not 0 <= price < MAX_PRICE:
         raise UnreadableValue("amount", text, "is negative or too large for a price; correct it")
     return format_amount(price)

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+import re
+from contextlib import suppress
 from typing import NamedTuple
 
+from garant.client import RequestRefused, ServiceClient
+from garant.client.status.targets import LIST_TARGETS
+from garant.client.tokens import TokenMissing
 from garant.events import MAX_TARGETS
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.sheet import describe_error, read_id
 from shared.targets.names import TargetNames
 from shared.user_input.errors import UnreadableValue
+
+_AND = re.compile(r"([+&/]|(?<!\S)(?:and|und|et|e)\s)", re.IGNORECASE)
+_MOST_PIECES = 9
+"""Of one name: five words and what joins them."""
 
 
 class FoundTargets(NamedTuple):
@@ -21,10 +30,16 @@ class FoundTargets(NamedTuple):
 
 def find_targets(text: str, known: TargetNames) -> FoundTargets:
     """The targets in a cell, which lists ids or names."""
-    words = text.split()
-    listed = words if all(word in known.names for word in words) else known.split(text)
-    ids, unknown, problems = list[str](), list[Finding](), list[Finding]()
-    for typed in listed:
+    listed, ids, unknown, problems = text.split(), list[str](), list[Finding](), list[Finding]()
+    if not all(word in known.names for word in listed):
+        listed = []
+        for part in [text] if known.candidates(text) else re.split(r"[,;\n]", text):
+            names = known.split(part) if known.candidates(part) else _split_joined(part, known)
+            if _AND.search(part) and (lost := [one for one in names or [part] if not known.candidates(one)]):
+                problems.append(finding("unknown_in_list", "targets", typed=part.strip(), target=lost[0]))
+            else:
+                listed += names
+    for typed in dict.fromkeys(listed):
         if found := known.find(typed):
             ids.append(found)
         elif several := known.candidates(typed):
@@ -44,3 +59,22 @@ def find_targets(text: str, known: TargetNames) -> FoundTargets:
     if len(ids) > MAX_TARGETS:
         problems.append(finding("invalid", "targets", reason=f"list at most {MAX_TARGETS}"))
     return FoundTargets(list(dict.fromkeys(ids)), unknown, problems)
+
+
+def has_targets(status: ServiceClient, cells: list[str]) -> bool:
+    """Whether any of the cells lists only targets that are known. True if that cannot be checked."""
+    with suppress(RequestRefused, TokenMissing):
+        known = TargetNames({one.target: one.name for one in status.read_all(LIST_TARGETS)})
+        return any(not (one.unknown or one.problems) for one in (find_targets(cell, known) for cell in cells))
+    return True
+
+
+def _split_joined(text: str, known: TargetNames) -> list[str]:
+    """The names in "API and Search & Rescue". The longest known name counts."""
+    pieces, names = _AND.split(text), []
+    while pieces:
+        longest = (n for n in range(_MOST_PIECES, 1, -2) if known.candidates("".join(pieces[:n])))
+        length = next(longest, 1)
+        names += known.split("".join(pieces[:length]))
+        del pieces[: length + 1]
+    return names

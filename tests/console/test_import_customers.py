@@ -13,6 +13,8 @@ from shared.locales.locale import LANGUAGES
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, TARGETS, open_vendor
 from tests.billing.helper import Billing, billing_database
+from tests.billing.imports.test_import_mapping import stored as stored_fields
+from tests.billing.imports.test_worded_sheets import BRITISH, settle_in_britain
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.test_invoices import open_page
@@ -250,6 +252,27 @@ def test_the_questions_about_a_typed_sheet_are_answered_once(vendor, browser, st
     (stored,) = BILLING.get_all("/subscriptions")
     assert (stored["starts_on"], stored["targets"]) == ("2025-03-01", list(TARGETS))
     assert vendor.run(file.read_bytes()).stdout == "acme-inc: unchanged\n"
+    page.close()
+
+
+def test_a_value_is_mapped_to_several_targets(vendor, browser, start_console, tmp_path):
+    settle_in_britain(vendor)
+    page, file = open_page(browser, start_console(), PAGE), tmp_path / "customers.csv"
+    file.write_text(BRITISH.replace("450", "1.450"), encoding="utf-8")
+    page.get_by_label("Spreadsheet").set_input_files(file)
+    page.get_by_label("In amounts such as 1.450").select_option("thousands")
+    for name in ("API", "Online store"):
+        page.get_by_role("group", name="‘Both’ means").get_by_label(name).check()
+    page.get_by_role("button", name="Preview").click()
+    expect(page.locator("#count-started")).to_have_text("3")
+    assert find_accessibility_problems(page) == []
+    page.get_by_role("button", name="Import 3 rows").click()
+    expect(page.get_by_text("3 rows imported.")).to_be_visible()
+    assert (stored_fields("price")["W02"], stored_fields("targets")["W03"]) == (
+        ("4350.00",),
+        (["shop", "api"],),
+    )
+    assert vendor.run(file.read_bytes()).stdout.count("unchanged") == 3
     page.close()
 
 

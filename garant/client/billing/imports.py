@@ -107,11 +107,16 @@ class ColumnMapping(Answer):
         "imported",
     )
     date_order: Literal["day-first", "month-first"] | None = None
+    separator: Literal["thousands", "decimal"] | None = Field(
+        default=None, description="What the comma of 8,000 or the point of 8.000 is, where that is unclear"
+    )
 
 
 class ImportSettingsResponse(Answer):
     zone: str = Field(description="The time zone in which timestamps become dates")
     mappings: list[ColumnMapping]
+    country: str = Field(default="", description="The vendor's country, which tells what 8,000 means")
+    currency: str = Field(default="", description="The vendor's currency")
 
 
 GET_IMPORT_SETTINGS = Endpoint("GET", "/import-settings", ImportSettingsResponse)

@@ -40,7 +40,7 @@ from services.billing.invoices.waiting_terms import (
 )
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.currencies import find_default_currencies
-from services.billing.tables import column_mappings
+from services.billing.tables import BRANDS, column_mappings
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.requests.billing.imports import DecideWaiting, ImportRows, PutColumnMapping, WaitingQuery
@@ -101,11 +101,14 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
 
     @routes.get("/import-settings")
     def show_settings() -> ImportSettingsResponse:
-        """Shows what is needed to read a sheet: the time zone, and the remembered column mappings."""
+        """Shows what is needed to read a sheet: the region, and the remembered column mappings."""
         with read_transaction(engine) as connection:
             stored = connection.scalars(select(column_mappings.c.mapping).order_by(column_mappings.c.layout))
             mappings = [ColumnMapping.model_validate_json(one) for one in stored]
-        return ImportSettingsResponse(zone=rules.zone, mappings=mappings)
+            brand = BRANDS.read(connection)
+        return ImportSettingsResponse(
+            zone=rules.zone, mappings=mappings, country=brand.country, currency=brand.currency
+        )
 
     @routes.put("/column-mappings", status_code=204)
     def remember(body: PutColumnMapping) -> Response:

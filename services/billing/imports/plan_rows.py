@@ -22,6 +22,7 @@ from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
+from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
@@ -70,7 +71,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     known, c = read_subscriptions(connection, ids), invoice_starts.c
     starts = select(c.subscription, c.invoice_from).where(c.subscription.in_(ids)).order_by(c.sequence)
     invoice_from = dict(connection.execute(starts).all())
-    versions = accepted_terms(connection)
+    versions, products = accepted_terms(connection), read_products(connection, ids)
     results = [RowResult(0, row.subscription, row.account or "") for row in rows]
     by_account = defaultdict[str, list[RowPlan]](list)
     for row, result in zip(rows, results, strict=True):
@@ -84,6 +85,8 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
         if plan is not None:
             if result.is_new and row.term in V2_TERMS and region.needs_upgrade_warning:
                 result.warnings.append(finding("new_billing_period"))
+            if row.product is not None and row.product != (named := products.get(row.subscription, "")):
+                result.changes.append(Change("product", named, row.product))
             _check_country(plan)
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)

@@ -10,6 +10,7 @@ from sqlalchemy import Connection
 
 from services.billing.customers.store import put_customers
 from services.billing.imports.plan_rows import ImportPlan, plan_import
+from services.billing.subscriptions.products import store_products
 from services.billing.tables import EVENT_OUTBOX, import_holds, invoice_starts, subscriptions
 from shared.database import Clock, insert_all, lock_names
 from shared.requests.billing.imports import ImportRow
@@ -47,6 +48,8 @@ def store_import(
     insert_all(connection, subscriptions, ids)
     insert_all(connection, import_holds, holds)
     insert_all(connection, invoice_starts, starts)
+    changes = ((one.subscription.id, change) for one in plan.rows for change in one.result.changes)
+    store_products(connection, {id: change.after for id, change in changes if change.column == "product"})
     events = [(event, {"subscription": event.subscription}) for one in plan.rows for event in one.events]
     EVENT_OUTBOX.add_all(connection, events, clock, partitions=partitions)
     put_customers(connection, plan.customers, clock)

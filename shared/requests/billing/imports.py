@@ -10,7 +10,7 @@ from garant.choices import Term
 from garant.client.fields import Id
 from shared.customer_import.columns import ADDRESS_COLUMNS, FIELDS
 from shared.locales.locale import Language
-from shared.requests.billing.fields import Day, Money, PlanName, Targets
+from shared.requests.billing.fields import Day, Money, PlanName, ProductName, Targets
 from shared.requests.request_body import RequestBody
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
@@ -37,6 +37,7 @@ class ImportRow(RequestBody):
     deployment: Literal["cloud", "on-premises"] | None = None
     targets: Targets | None = None
     language: Language | None = None
+    product: ProductName | None = Field(default=None, description="The name that the customer sees")
     plan: PlanName | None = Field(
         default=None, description='A plan of the terms, in any case and spacing; "" for their base'
     )
@@ -83,6 +84,7 @@ class PutColumnMapping(RequestBody):
     price_per: Literal["", "seat", "subscription"] = ""
     values: dict[str, dict[str, str]] = Field(default={}, description="By field, what a typed value means")
     date_order: Literal["day-first", "month-first"] | None = None
+    separator: Literal["thousands", "decimal"] | None = None
 
     @model_validator(mode="after")
     def _check_columns(self) -> PutColumnMapping:

@@ -44,12 +44,15 @@ from shared.customer_import.run_import import (
     apply_import,
     preview_import,
 )
-from shared.customer_import.sheet import SheetOptions, read_mapped_sheet
+from shared.customer_import.sheet import read_mapped_sheet
+from shared.customer_import.targets import has_targets
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.numbers import read_currency
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
 log = structlog.get_logger()
+
+_REGION = ("zone", "country", "currency")
 
 
 @SCREEN.get("/subscriptions/import")
@@ -64,7 +67,7 @@ def download_template(request: StaffRequest) -> Response:
     text, columns = io.StringIO(), COLUMNS
     with suppress(ServiceAway):
         columns = COLUMNS | (PLAN_COLUMN if fetch_plans(request.billing) else {})
-    csv.writer(text, delimiter=";").writerow(columns)
+    csv.writer(text, delimiter=";").writerow([*columns, "product"])
     headers = {"Content-Disposition": 'attachment; filename="customers.csv"'}
     # Excel reads and saves UTF-8 only with a byte order mark.
     return Response(text.getvalue().encode("utf-8-sig"), media_type="text/csv", headers=headers)
@@ -97,11 +100,14 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
 
 
 def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
-    columns = SheetColumns(data, lambda: bool(fetch_plans(request.billing)))
+    columns = SheetColumns(
+        data, lambda: bool(fetch_plans(request.billing)), partial(has_targets, request.status)
+    )
     remembered = fetch_options(request.billing, columns.samples)
     options = choose_options(request, columns, remembered)
     mapped = columns.list_fields(options.columns)
-    is_remembered = options == remembered and options != SheetOptions(options.zone)
+    said = {name: one for name, one in structs.asdict(options).items() if one and name not in _REGION}
+    is_remembered = options == remembered and bool(said)
     guessed = json.encode(columns.list_fields({})).decode()
     render = partial(
         _render, request, mapped=mapped, guessed=guessed, samples=columns.samples, is_remembered=is_remembered
@@ -109,9 +115,6 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
 
     def remember() -> None:
         if options != remembered:
-            said = {
-                name: value for name, value in structs.asdict(options).items() if value and name != "zone"
-            }
             body = {"headers": list(mapped), "columns": {}} | said
             request.billing.call(PUT_COLUMN_MAPPING, body=body)
 
@@ -124,6 +127,10 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     has_seats = ("price_per", "price") in doubts or (options.price_per and "quantity" in mapped.values())
     if options.date_order or any(("ambiguous", name) in doubts for name in DATE_COLUMNS):
         render = partial(render, date_order=options.date_order or "")
+    unclear = [one.values["typed"] for one in sheet.warnings if one.code == "which_separator"]
+    if unclear or options.separator:
+        typed = unclear[0] if unclear else request.form.values.get("amount", "8,000 / 8.000")
+        render = partial(render, separator=options.separator or "", unclear_amount=typed)
     rows = find_rows_without_currency(sheet, request.billing)
     currency = (_choose_currency(request) or "") if rows else None
     render = partial(render, currency=currency, price_per=options.price_per if has_seats else None)

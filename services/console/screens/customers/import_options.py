@@ -17,8 +17,10 @@ from shared.customer_import.report import Report
 from shared.customer_import.sheet import Sheet, SheetOptions
 from shared.terms.plan_names import fetch_plans
 from shared.user_input.dates import DateOrder
+from shared.user_input.sheets.amounts import Separator
 
 DATE_ORDERS: tuple[DateOrder, ...] = ("month-first", "day-first")
+_SEPARATORS: tuple[Separator, ...] = ("thousands", "decimal")
 _MOST_VALUES = 100
 """A form may have only 1,000 fields."""
 
@@ -49,8 +51,9 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
     values = {field: dict(meant) for field, meant in remembered.values.items()}
     for number in range(1, _MOST_VALUES + 1):
         field, _, typed = sent.get(f"typed-{number}", "").partition(":")
+        ticked = ", ".join(sent[name] for name in sent if name.startswith(f"value-{number}-"))
         # An answer begins with "=", because the empty value is one too: the base terms, or no target.
-        if field in CHOICE_COLUMNS and (answer := sent.get(f"value-{number}")):
+        if field in CHOICE_COLUMNS and (answer := ticked or sent.get(f"value-{number}")):
             values.setdefault(field, {})[typed] = answer.removeprefix("=")
         elif field in values:
             values[field].pop(typed, None)
@@ -64,6 +67,9 @@ def choose_options(request: RequestContext, columns: SheetColumns, remembered: S
         price_per if price_per in ("seat", "subscription") else "",
         {field: meant for field, meant in values.items() if meant},
         next((one for one in DATE_ORDERS if one == order), None),
+        next((one for one in _SEPARATORS if one == sent.get("separator", remembered.separator)), None),
+        remembered.country,
+        remembered.currency,
     )
 
 
@@ -87,7 +93,7 @@ def ask_about_values(
         "plan": [("", text("plan_none")), *((one, one) for one in fetch_plans(request.billing))],
         "term": name_choices(request.locale, "term", tuple(TERM_MONTHS)),
         "deployment": name_deployments(request),
-        "targets": [("", text("import_column_ignore")), *picker.probed.items()],
+        "targets": list(picker.probed.items()),
     }
     return [
         ValueQuestion(field, typed, options.values.get(field, {}).get(typed), choices[field])

@@ -1,0 +1,74 @@
+"""Finds the subscriptions of a sheet that has one row for each customer and product, but no IDs for them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain, count
+
+from garant.client.billing.subscriptions import SubscriptionResponse
+from shared.customer_import.customer_names import make_id
+from shared.customer_import.findings import Finding, finding
+from shared.customer_import.sheet import SheetRow
+from shared.user_input.words import fold_text
+
+
+def match_products(
+    rows: list[SheetRow], own: list[SubscriptionResponse], taken: set[str]
+) -> Iterator[tuple[str, Finding | None]]:
+    """For each row of one account, its subscription's ID and any warning; or "" and why it is refused. `own`
+    are the account's subscriptions. A new ID is added to those that are `taken`."""
+    account, listed = rows[0].values["account"], Counter(map(fold_product, rows))
+    meant = {key: [one for one in own if key and fold_text(one.product) == key] for key in listed}
+    unmatched = [row for row in rows if not meant[fold_product(row)]]
+    unlisted = []
+    for one in (one for one in own if not meant.get(fold_text(one.product)) or not one.product):
+        if not one.product and (heir := _find_row(one, unmatched)):
+            meant[fold_product(heir)].append(one)
+        elif one.ends_on is None or any(_says(row, one, "starts_on") for row in unmatched):
+            unlisted.append(one)
+    for row in rows:
+        product, found = row.values.get("product", ""), narrow_down(row, meant[fold_product(row)])
+        # A subscription with the row's start may be the same product under another name.
+        rivals = found or [one for one in unlisted if not one.product or _says(row, one, "starts_on")]
+        about = {"product": product, "ids": ", ".join(one.subscription for one in rivals or unlisted)}
+        if listed[fold_product(row)] > 1:
+            yield "", finding("product_twice", "product", account=account, product=product)
+        elif len(found) == 1:
+            named = finding("product_named", "product", **about, targets=" ".join(found[0].targets) or "-")
+            yield found[0].subscription, named if product and not found[0].product else None
+        elif rivals:
+            yield "", finding("which_product", "product", **about)
+        else:
+            stem = f"{account}-{make_id(product)}"[:90] if product else account[:90]
+            taken.add(
+                id := next(
+                    one for one in chain([stem], (f"{stem}-{n}" for n in count(2))) if one not in taken
+                )
+            )
+            yield id, finding("product_added", "product", **about) if unlisted else None
+
+
+def fold_product(row: SheetRow) -> str:
+    """A row's product, whatever its case and accents."""
+    return fold_text(row.values.get("product", ""))
+
+
+def narrow_down(row: SheetRow, own: list[SubscriptionResponse]) -> list[SubscriptionResponse]:
+    """The subscriptions with the row's start, or else those without an end, or else all."""
+    same_start = [one for one in own if _says(row, one, "starts_on")]
+    return same_start or [one for one in own if one.ends_on is None] or own
+
+
+def _says(row: SheetRow, known: SubscriptionResponse, *fields: str) -> bool:
+    return all(row.values.get(name) == str(getattr(known, name)) for name in fields)
+
+
+def _find_row(known: SubscriptionResponse, rows: list[SheetRow]) -> SheetRow | None:
+    """The row that continues a subscription without a product name, if only one can."""
+    rows = [row for row in rows if _says(row, known, *row.values.keys() & {"starts_on", "term"})]
+    rows = [row for row in rows if "product" not in row.values] or rows
+    targets = make_id(" ".join(known.targets))
+    rows = [row for row in rows if make_id(row.values.get("targets", fold_product(row))) == targets] or rows
+    rows = [row for row in rows if _says(row, known, "price")] or rows
+    return rows[0] if len(rows) == 1 else None
