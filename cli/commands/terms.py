@@ -120,6 +120,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
         draft = terms_event(
             found.version, found.first_day, found.major, terms, found.built_in_applied is not False
         )
+        draft = msgspec.structs.replace(draft, only_affected=found.only_affected)
     else:
         draft = _dated_draft(terms, first_day)
     _print_draft(draft, not as_json, {})
@@ -264,7 +265,8 @@ def publish_terms(
 
     The file is JSON or YAML. Old and new terms are shown side by side, with warnings of traps, on standard
     error unless it is a dry run. If `major` is true, every customer with an active subscription gets an
-    email. `garant what-if` shows before what the terms would have changed.
+    email; with `only_affected: true`, only those for whom something changes. `garant what-if` shows before
+    what the terms would have changed.
     """
     from msgspec.structs import replace
 
@@ -277,6 +279,8 @@ def publish_terms(
         is_in_file = any(key.value == "built_in_applied" for key, _ in document.root.value)
         if built_in_applied is None and not (is_in_file or dry_run) and is_interactive():
             built_in_applied = _ask_about_built_in_terms()
+            if built_in_applied is not None:
+                _ask_about_targets(draft.terms)
         if built_in_applied is not None:
             draft = replace(draft, built_in_applied=built_in_applied)
         states_built_in = is_in_file or built_in_applied is not None
@@ -345,6 +349,13 @@ def _ask_about_built_in_terms() -> bool | None:
         return None
     click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
     return click.confirm("Did you promise those to your customers? The answer is final", default=None)
+
+
+def _ask_about_targets(terms: Terms) -> None:
+    """Stops unless the default rule is meant. The answer belongs in the file, for the next versions."""
+    question = "If a subscription has several targets, do their outages add up in your contract?"
+    if terms.uptime and terms.uptime.targets == "together" and not click.confirm(question, default=True):
+        raise OperatorError("To judge each alone, write `targets: worst` under `uptime`, and `outage: null`.")
 
 
 @app.command("list")

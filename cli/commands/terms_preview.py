@@ -48,7 +48,7 @@ def list_differences(published: TermsResponse, draft: TermsPublished) -> list[st
     rows, holidays = compare_terms(terms_in(published), draft.terms)
     cells = [
         (name, str(getattr(published, name)).lower(), str(getattr(draft, name)).lower())
-        for name in ("effective_on", "major", "built_in_applied")
+        for name in ("effective_on", "major", "only_affected", "built_in_applied")
         if getattr(published, name) != getattr(draft, name)
     ]
     cells += (
@@ -172,6 +172,8 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     yield f"Changes (*): {preview.changes or 'none'}. In force from {draft.effective_on}."
     if preview.is_first and isinstance(draft, TermsPublishedV2):
         yield f"As the first terms, they fix the time zone for good: {draft.terms.zone}."
+    if preview.is_first and draft.terms.uptime and draft.terms.uptime.targets == "together":
+        yield "The outages of a subscription's targets add up. To judge each alone, write `targets: worst`."
     if preview.is_first:
         yield "Did the built-in terms apply before these? The answer cannot be changed after publishing."
         if draft.built_in_applied:
@@ -195,6 +197,9 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
 def _format_emails(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     if not draft.major:
         yield "Nobody is emailed about these terms, because `major` is false."
+    elif draft.only_affected and not preview.customers:
+        known = "Billing or support could not list them" if preview.customers is None else "There are none"
+        yield f"Only customers for whom something changes are emailed. {known}."
     elif preview.customers is None:
         yield "Every customer with an active subscription is emailed. Billing or support could not list them."
     elif not preview.customers:

@@ -18,16 +18,29 @@ if TYPE_CHECKING:
     _DecodedAsV1 = Terms
     _DecodedAsV2 = Terms
     _DecodedByForm = Terms
-    _TrueUnlessFalse = bool
+    _Flag = bool
+    _PlansById = dict[str, str] | None
 else:
     _DecodedAsV1 = TermsV1
     _DecodedAsV2 = in_form(Terms, 2)
     _DecodedByForm = Annotated[Any, Meta(extra_json_schema={"$ref": "#/components/schemas/Terms"})]
-    # Earlier releases ignore the field, so no value of it may get the event rejected.
-    _TrueUnlessFalse = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
+    # Earlier releases ignore these fields, so no value of them may get the event rejected.
+    _Flag = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
+    _PlansById = Annotated[
+        Any, Meta(extra_json_schema={"type": "object", "additionalProperties": {"type": "string"}})
+    ]
 
 
-class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+class _EmailChoices(Struct, frozen=True, kw_only=True):
+    """What decides the emails about `major` terms. No figure depends on it, nor does `TermsNoticeDue`."""
+
+    only_affected: _Flag = False
+    """If true, only the customers for whom something changes are emailed."""
+    plan_changes: _PlansById = None
+    """The plans, by subscription, that the publisher assigns next. Those customers' emails wait for that."""
+
+
+class TermsPublished(_EmailChoices, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """Publishes a version of the terms in the original format. In this format every section is required,
     there are no plans, and the time zone is Europe/Zurich."""
 
@@ -35,13 +48,16 @@ class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_fiel
     effective_on: date
     major: bool
     terms: _DecodedAsV1
-    built_in_applied: _TrueUnlessFalse = True
+    built_in_applied: _Flag = True
     """Whether Garant's built-in terms applied to the vendor's customers before these terms took effect. The
     field matters only in the first version of the terms that Garant accepts."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
         force_setattr(self, "built_in_applied", self.built_in_applied is not False)
+        force_setattr(self, "only_affected", self.only_affected is True)
+        changes = self.plan_changes.items() if isinstance(self.plan_changes, dict) else ()
+        force_setattr(self, "plan_changes", {id: one for id, one in changes if isinstance(one, str)} or None)
         if isinstance(terms := self.terms, TermsV1):
             force_setattr(self, "terms", msgspec.convert(msgspec.to_builtins(terms), Terms))
         elif type(self) is TermsPublished and _as_v1(terms) not in (None, msgspec.to_builtins(terms)):

@@ -53,6 +53,7 @@ def test_a_new_vendor_answers_one_question_and_sees_its_page(published, browser,
         page.goto("/terms")
         expect(page.get_by_text("You haven’t published terms yet")).to_be_visible()
         page.get_by_role("link", name="New terms").click()
+        expect(page.get_by_label("If a subscription has several targets")).to_be_visible()
         expect(page.get_by_label(BUILT_IN_APPLIED)).to_have_count(0)
         press(page, "Review new terms")
         expect(page.get_by_label(OLDEST)).to_have_attribute("aria-invalid", "true")

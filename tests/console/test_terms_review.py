@@ -42,7 +42,7 @@ def test_a_vendor_picks_holidays_reviews_and_publishes(browser, start_console, t
         assert find_accessibility_problems(page) == []
         press("Back to form")
         expect(page.get_by_label("Uptime commitment")).to_have_value("99,9 %")
-        expect(page.get_by_label("Email all customers")).not_to_be_checked()
+        expect(page.get_by_label("Who is emailed")).to_have_value("")
         press("Review changes")
         press("Publish")
         expect(page.get_by_text("The last listed holiday is 31 December 2024. Publish new")).to_be_visible()

@@ -52,6 +52,12 @@ class TermsResponse(Answer):
         description="Whether this version says that the built-in terms applied before the first terms. Only "
         "the first version's answer has an effect. Null for the time before the first terms",
     )
+    only_affected: bool = Field(
+        default=False, description="Whether `major` was limited to the customers for whom something changes"
+    )
+    plan_changes: dict[str, str] = Field(
+        default={}, description="The plans, by subscription, that were to be assigned with this version"
+    )
 
     @property
     def zone(self) -> str:

@@ -56,7 +56,7 @@ from services.status.site.model import (
     mark_incidents,
 )
 from services.status.terms.plans_in_use import KnownSubscriptions
-from services.status.terms.public_terms import public_terms
+from services.status.terms.public_terms import choose_targets_note, public_terms
 from shared import calendar
 from shared.kafka.cloudevents import origin_scope
 from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
@@ -436,6 +436,9 @@ class PageProjection:
             self._consumed_until(),
             decides_credits=decides_credits(
                 self.state.terms.as_promised().on(self._now.today).terms, config.public_plans
+            ),
+            targets_note=choose_targets_note(
+                self.state.terms.as_promised().on(self._now.today).terms, config
             ),
             sla=self._public_terms(language),
         )

@@ -76,6 +76,7 @@ class SiteFiles:
         self._head = (site.vendor, site.product, site.url, site.contact, site.zone, site.brand)
         self._frame = (
             *(*self._head, site.silent, silence, site.decides_credits, bool(site.sla), bool(site.keys)),
+            site.targets_note,
             *(asset_name("style.css"), site.month_at(site.written_at)),
         )
         """What every page shows."""

@@ -444,6 +444,8 @@ class Site(Struct, frozen=True):
     keys: tuple[PublicKey, ...] = ()
     """The current one first."""
     brand: Brand = Brand()
+    targets_note: str = ""
+    """The key of a sentence about subscriptions with several targets, or ""."""
 
     def with_brand(self, brand: Brand) -> Site:
         """The page with the names, logo and colour of the Settings screen."""

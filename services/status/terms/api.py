@@ -227,6 +227,8 @@ def _responses(
             "effective_on": one.event.effective_on,
             "terms": msgspec.to_builtins(one.event.terms),
             "major": one.event.major,
+            "only_affected": one.event.only_affected,
+            "plan_changes": one.event.plan_changes or {},
             "built_in_applied": one.event.built_in_applied,
             "state": _state(next(accepted), versions, today) if one.verdict == "accepted" else state,
             "verdict": one.verdict,

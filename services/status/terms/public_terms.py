@@ -11,7 +11,8 @@ from datetime import date
 from functools import partial
 from itertools import groupby
 
-from services.status.site.config import public_id
+from garant.terms import Terms
+from services.status.site.config import PageConfig, public_id
 from services.status.site.model import SlaDocument, SlaVersion
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.versions import TermsVersion
@@ -34,6 +35,17 @@ def public_terms(
         for plan in (None, *dict.fromkeys(plans))
     )
     return tuple(document for document in documents if document.versions)
+
+
+def choose_targets_note(terms: Terms, config: PageConfig) -> str:
+    """The key of the sentence that says how a subscription's uptime can differ from the components' figures,
+    or "". Plans that are not public have no part in it."""
+    promises = (terms.for_plan(plan).uptime for plan in (None, *config.public_plans))
+    rules = {one.targets for one in promises if one}
+    components = [one for group in config.groups for one in group.components]
+    if "together" in rules and len(components) > 1:
+        return "outages_may_add_up" if "worst" in rules else "outages_add_up"
+    return "parts_count_alone" if rules == {"worst"} and any(one.targets[1:] for one in components) else ""
 
 
 def _versions(

@@ -8,25 +8,34 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from datetime import date, timedelta
+from contextlib import suppress
+from datetime import date
 
 import msgspec
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, select
 
-from garant.events import TermsNoticeDue
+from garant.events import TermsNoticeDue, TermsPublished
+from garant.events.codec import Undecodable, decode_event
 from garant.terms import BUILT_IN, Terms
 from services.support.notifications.pending_notifications import ObsoleteNotification
 from services.support.subscriptions.accepted_terms import accepted_terms
-from services.support.subscriptions.plans import plan_on, read_plans
-from services.support.tables import PENDING, notifications, subscriptions, terms
+from services.support.subscriptions.plans import read_plans
+from services.support.tables import PENDING, notifications, subscriptions, terms, terms_records
 from shared.database import WriteWatch, read_transaction
+from shared.terms.affected import changes_words, pair_plans
+from shared.terms.store import read_records
+from shared.terms.versions import no_terms
 
 _LOOK_EVERY_S = 1.0
 
 
 class TermsUnknown(Exception):
     """The terms were announced, but their document has not been consumed yet."""
+
+
+class PlanAwaited(Exception):
+    """The terms were published for a subscription of this account that does not have its new plan yet."""
 
 
 class CustomerPlan(Struct, frozen=True):
@@ -47,8 +56,7 @@ class TermsNotice(Struct, frozen=True):
 
 
 def find_notice(connection: Connection, event: TermsNoticeDue, today: date) -> TermsNotice:
-    """Raises ObsoleteNotification where these terms will not apply to the account any more, and
-    TermsUnknown."""
+    """Raises ObsoleteNotification where the account is not to be told, TermsUnknown and PlanAwaited."""
     of_account = select(subscriptions.c.subscription, subscriptions.c.ends_on).filter_by(
         account=event.account
     )
@@ -60,17 +68,34 @@ def find_notice(connection: Connection, event: TermsNoticeDue, today: date) -> T
         return TermsNotice(new, None, (CustomerPlan(),))
     day = max(event.effective_on, today)
     its_plans = read_plans(connection, subscriptions.c.account == event.account)
+    published = _find_publication(connection, event)
+    for name, plan in (published.plan_changes or {}).items() if published else ():
+        if ends.get(name, date.min) > day and plan not in its_plans[name].values():
+            raise PlanAwaited(f"waits until subscription {name} has the plan {plan}")
+    only_affected = published is not None and published.only_affected
+    names: dict[tuple[str | None, str | None], list[str]] = {}
+    for name, plans in sorted(its_plans.items()):
+        pairs = pair_plans(plans, day, ends.get(name, date.max), new, before or new)
+        # A change to a plan that they have only later is a reason to write, so the email has to show it.
+        for pair in pairs if only_affected else pairs[:1]:
+            names.setdefault(pair, []).append(name)
+    compared = before or no_terms(new.zone).terms
+    if only_affected and not any(changes_words(new, compared, *pair, event.effective_on) for pair in names):
+        raise ObsoleteNotification("nothing changes for this customer")
     began_on = min(min(plans) for plans in its_plans.values())
     if before is BUILT_IN and (new.zone != BUILT_IN.zone or event.effective_on <= began_on):
         before = None  # a vendor that moves in has never promised the built-in terms
-    names: dict[tuple[str | None, str | None], list[str]] = {}
-    for name, plans in sorted(its_plans.items()):
-        if ends.get(name, date.max) > day:
-            plan = plan_before = plan_on(plans, day)
-            if before is not None and plan in new.plans and plan not in before.plans:
-                plan_before = plan_on(plans, day - timedelta(days=1))  # they come to a new plan from another
-            names.setdefault((plan if plan in new.plans else None, plan_before), []).append(name)
     return TermsNotice(new, before, tuple(CustomerPlan(tuple(its), *plans) for plans, its in names.items()))
+
+
+def _find_publication(connection: Connection, event: TermsNoticeDue) -> TermsPublished | None:
+    """The event that published the announced terms; None where its record is gone from the topic."""
+    for record in reversed(read_records(connection, terms_records)):
+        with suppress(Undecodable):
+            match decode_event(record.value):
+                case TermsPublished(version=event.version, effective_on=event.effective_on) as published:
+                    return published
+    return None
 
 
 def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> tuple[Terms, Terms | None]:

@@ -21,7 +21,7 @@ from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
-from services.support.notifications.terms_notices import TermsUnknown, find_notice
+from services.support.notifications.terms_notices import PlanAwaited, TermsUnknown, find_notice
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms, local_zone, read_severity_words
 from services.support.subscriptions.plans import read_subscription_names, read_terms
@@ -90,6 +90,10 @@ def _write_notification(
     except TermsUnknown:
         retry_at = now + _RETRY_TERMS_MS
         set_state(connection, row.notification, "pending", "waits for the terms document", retry_at)
+        return
+    except PlanAwaited as awaited:
+        wait_ms = _RETRY_TERMS_MS if now - row.recorded_at < MINUTE else MINUTE
+        set_state(connection, row.notification, "pending", str(awaited), now + wait_ms)
         return
     except ObsoleteNotification as obsolete:
         set_state(connection, row.notification, "cancelled", str(obsolete))

@@ -26,3 +26,11 @@ class NewTerms(BaseModel):
         description="Whether the built-in terms applied before the first terms, which decide it for good. "
         "false: nothing is promised for the time before them",
     )
+    only_affected: bool = Field(
+        default=False, description="With `major`: email only the customers for whom something changes"
+    )
+    plan_changes: dict[str, str] = Field(
+        default={},
+        description="The plans, by subscription, that you will assign in billing next. This assigns nothing, "
+        "but those customers' emails wait until you have",
+    )

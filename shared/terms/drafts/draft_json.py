@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from functools import cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 from msgspec import inspect
+from msgspec.structs import replace
 
 from garant.events import TermsPublished, TermsPublishedV2, terms_event
+from garant.events.fields import Id
 from garant.events.terms_forms import LATEST_FORM
-from garant.terms import Plan, Terms
+from garant.terms import Plan, PlanName, Terms
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms.drafts.findings import Finding, find_model_check
 from shared.terms.drafts.not_covered import explain_key, explain_value
@@ -26,10 +28,14 @@ class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
 
     terms: Terms
     built_in_applied: bool = True
+    if not TYPE_CHECKING:  # mypy cannot redefine keyword-only fields as positional ones
+        only_affected: bool = False
+        plan_changes: dict[Id, PlanName] | None = None
 
     def as_event(self) -> TermsPublished:
         """The event of the type that these terms need."""
-        return terms_event(self.version, self.effective_on, self.major, self.terms, self.built_in_applied)
+        event = terms_event(self.version, self.effective_on, self.major, self.terms, self.built_in_applied)
+        return replace(event, only_affected=self.only_affected, plan_changes=self.plan_changes)
 
 
 class Mistake(msgspec.Struct, frozen=True):
@@ -76,6 +82,8 @@ def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
         raise DraftInvalid([_locate(error, fields)]) from None
     if found := find_contradictions(draft.terms):
         raise DraftInvalid(list(map(_as_mistake, found)))
+    if unknown := set((draft.plan_changes or {}).values()) - draft.terms.plans.keys():
+        raise DraftInvalid([Mistake(("plan_changes",), f"the terms have no plan {min(unknown)!r}; add it")])
     return draft.as_event()
 
 

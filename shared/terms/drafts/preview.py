@@ -19,6 +19,7 @@ from garant.client.support.profile import GET_BRAND
 from garant.errors import OperatorError
 from garant.events import TermsPublished
 from garant.terms import BUILT_IN, Interval, Plan, Terms
+from shared.terms.affected import changes_words, pair_plans
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.own_words import compare_words, list_texts
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
@@ -126,9 +127,20 @@ def preview_terms(
     if is_first and not draft.built_in_applied:
         nothing = no_terms(draft.terms.zone)
         old = _unpublished(nothing.version, nothing.terms)
-    rows, holidays = compare_terms(terms_in(old), draft.terms)
+    before, moves = terms_in(old), draft.plan_changes or {}
     has_quota = any(one.quota for one in draft.terms.of_all_plans())
-    subscriptions = list_subscriptions(billing) if draft.major or is_first or has_quota else None
+    subscriptions = list_subscriptions(billing) if draft.major or is_first or has_quota or moves else None
+    # A customer's own plan is compared with the plan that they leave.
+    left = {
+        moves[one.subscription]: before.plans.get(plan_on(one, day) or "", Plan())
+        for one in reversed(subscriptions or [])
+        if one.subscription in moves
+    }
+    rows, holidays = compare_terms(structs.replace(before, plans=left | before.plans), draft.terms)
+    customers = _find_customers(today, subscriptions, support) if draft.major else []
+    if customers and draft.only_affected:
+        affected = {one.account for one in subscriptions or () if _is_affected(one, draft, before, today)}
+        customers = [one for one in customers if one.account in affected]
     since = min([today, *(one.starts_on for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
     lacking = {
@@ -144,7 +156,7 @@ def preview_terms(
         holidays=holidays,
         years_without_holidays=sorted({year for some in lacking.values() for year in some}),
         plans_without_holidays=[] if lacking[None] else [name for name in draft.terms.plans if lacking[name]],
-        customers=_find_customers(today, subscriptions, support) if draft.major else [],
+        customers=customers,
         warnings=find_traps(draft.terms, [terms_in(one) for one in versions], _ask_languages(draft, support))
         + find_currency_traps(draft.terms, max(today, draft.effective_on), subscriptions or ())
         + find_date_traps(
@@ -152,6 +164,22 @@ def preview_terms(
         ),
         is_first=is_first,
     )
+
+
+def plan_on(subscription: SubscriptionResponse, day: date) -> str | None:
+    """The plan that a subscription has on `day`, which is today or later."""
+    return next((one.plan for one in subscription.coming[::-1] if one.effective_on <= day), subscription.plan)
+
+
+def _is_affected(one: SubscriptionResponse, draft: TermsPublished, before: Terms, today: date) -> bool:
+    day, plans = draft.effective_on, {one.starts_on: one.plan}
+    for change in one.coming:
+        if change.plan != plans[max(plans)]:
+            plans[change.effective_on] = change.plan
+    if plan := (draft.plan_changes or {}).get(one.subscription):
+        plans[max(day, one.starts_on)] = plan
+    pairs = pair_plans(plans, max(day, today), one.ends_on or date.max, draft.terms, before)
+    return any(changes_words(draft.terms, before, *pair, day) for pair in pairs)
 
 
 def _ask_languages(draft: TermsPublished, support: ServiceClient) -> tuple[str, ...]:

@@ -211,6 +211,8 @@ class _Reader:
                 return self._read_choices(written, tuple(field.choices), at)
             case kinds.PLANS:
                 return {} if written == [] or _says(written, ("",)) else self._read_plans(written, at)
+            case kinds.PLAN_CHANGES:
+                return self._refuse(at, "assigns no plan; remove it, and use `garant subscription change`")
             case kinds.WORDS:
                 return self._read_words(written, at)
             case kinds.TEXTS if not isinstance(written, dict) or written.keys() - field.parts.keys():

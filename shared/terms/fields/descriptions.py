@@ -129,6 +129,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "major": Description(kinds.YES_OR_NO, "true: every customer with an active subscription is emailed"),
         "terms": Description(kinds.GROUP),
         "built_in_applied": Description(kinds.YES_OR_NO),
+        "only_affected": Description(kinds.YES_OR_NO, "true: only those for whom something changes"),
+        "plan_changes": Description(kinds.PLAN_CHANGES),
     },
     model.Terms: {
         "zone": Description(kinds.ZONE, "of months and dates; the first terms fix it for good"),

@@ -245,6 +245,7 @@ SECTION = ValueKind(
 WEEK = ValueKind(is_group=True)
 ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
 PLANS = ValueKind()
+PLAN_CHANGES = ValueKind()
 TEXTS = ValueKind()
 """WORDS by language."""
 PRICES = ValueKind(

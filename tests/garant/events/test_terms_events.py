@@ -206,3 +206,10 @@ print(len({one.terms for one in ThreadPoolExecutor(8).map(decode_event, sys.stdi
 """
     lines = b"\n".join(encode(kind("v", DAY, False, BUILT_IN)) for kind in get_args(AnyTermsPublished))
     assert subprocess.check_output([sys.executable, "-c", program], input=lines) == b"1\n"
+
+
+@pytest.mark.parametrize("value", [None, 1, "yes", [], {"S-1": 1}])
+def test_no_choice_about_emails_gets_terms_rejected_that_earlier_releases_accept(value):
+    event = terms_event("v", DAY, True, BUILT_IN)
+    fields = msgspec.to_builtins(event) | {"only_affected": value, "plan_changes": value}
+    assert encode(decode_event(msgspec.json.encode(fields))) == encode(event)

@@ -106,7 +106,8 @@ CHANGES = {
         for per in ("outage", "period", "term", "12-months")
         for share in ("percent_of_fee", "hours_of_fee")
     ],
-    "credits.claim": [None],
+    "credits.claim": [None, *({"within_months": n} for n in range(3))],
+    "credits.claim.from": ["outage"],
     "credits.claim.within_days": [None, 0, 1],
     "credits.at_end": ["forfeited"],
 }
@@ -150,7 +151,7 @@ def test_a_change_of_any_field_changes_the_words(language):
 def test_no_field_is_forgotten():
     changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys() | BLOCKS.keys()
     changed |= {"share_of"}  # it needs a longer period: see the next test
-    changed |= {"measure", "every_minutes"}  # they exclude other fields: see test_sentences
+    changed |= {"measure", "every_minutes", "within_months"}  # they exclude other fields: see test_sentences
     changed |= {*WORD_KEYS, *LONGEST_WORDS, *LANGUAGES}  # the vendor's words: see test_sla_page
     changed |= {field.key for field in all_fields() if field.statement}  # their examples are tested
     assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}

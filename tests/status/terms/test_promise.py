@@ -17,6 +17,7 @@ from services.status.history.figures import decides_credits
 from services.status.history.projection import ProjectionState
 from services.status.history.snapshot import encode_snapshot, open_projection
 from services.status.site.model import Quarter
+from services.status.terms.public_terms import choose_targets_note
 from tests.sla.story import Story, announced, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.status.sites import render
@@ -177,6 +178,30 @@ def test_a_yearly_limit_of_maintenance_remembers_months_that_are_no_longer_shown
 )
 def test_the_page_says_that_credits_follow_from_its_figures_only_where_they_do(terms, is_said):
     assert ("calculate SLA credits" in render(page_under(terms).at(NOW), "index.html")) == is_said
+
+
+@pytest.mark.parametrize(
+    ("rule", "components", "sentences"),
+    [
+        ("together", {"shop": ("app", "db")}, ["calculate SLA credits"]),
+        ("together", {"shop": ("app",), "api": ("db",)}, ["calculate SLA credits", "subscription add up"]),
+        ("worst", {"shop": ("app",), "api": ("db",)}, ["calculate SLA credits"]),
+        ("worst", {"shop": ("app", "db")}, ["each part separately"]),
+    ],
+)
+def test_the_page_says_how_several_components_count(rule, components, sentences):
+    terms = replace(BUILT_IN, uptime=replace(BUILT_IN_UPTIME, targets=rule), outage=None)
+    page = ProjectedPage(components, NOW).record(terms_event("t", date(2020, 1, 1), False, terms))
+    shown = render(page.at(NOW), "index.html")
+    every = ("calculate SLA credits", "subscription add up", "each part separately")
+    assert [one for one in every if one in shown] == sentences
+
+
+@pytest.mark.parametrize(("public", "note"), [((), "outages_add_up"), (("gold",), "outages_may_add_up")])
+def test_only_a_public_plan_changes_what_the_page_says_of_several_components(public, note):
+    terms = replace(BUILT_IN, plans={"gold": Plan(replace(BUILT_IN_UPTIME, targets="worst"), None)})
+    config = ProjectedPage({"shop": ("app",), "api": ("db",)}, NOW).projection.config
+    assert choose_targets_note(terms, config.model_copy(update={"public_plans": public})) == note
 
 
 def test_only_a_public_plan_with_its_own_promise_takes_that_sentence_away():

@@ -85,6 +85,38 @@ def test_it_says_so_if_nothing_changes_for_them(support):
     assert "plan" not in changes + complete
 
 
+@pytest.mark.parametrize(
+    ("plan", "later", "is_told"),
+    [
+        (None, [], False),
+        ("gold", [], True),
+        ("gold", [events.SubscriptionCancelled("A-1", "S-1", DAY)], False),
+        ("gold", [events.SubscriptionChanged("A-1", "S-1", DAY, plan=None)], False),
+        (None, [events.SubscriptionChanged("A-1", "S-1", date(2027, 3, 1), plan="gold")], True),
+    ],
+)
+def test_staff_can_tell_only_those_for_whom_something_changes(support, plan, later, is_told):
+    store_terms(support.engine, terms(gold="99.9"))
+    support.consume(on_plan(plan), *later, notice(version="v2"))
+    assert not support.write()  # the notice has overtaken the terms, which carry the choice
+    store_terms(support.engine, terms(gold="99.95", acme="99.99"), "v2", DAY, only_affected=True)
+    support.clock.now += MINUTE
+    assert ["99.95%" in support.emails()[id].text for id in support.write()] == [True] * is_told
+
+
+def test_the_email_about_own_terms_waits_until_every_subscription_has_them(support):
+    store_terms(support.engine, terms(gold="99.9"))
+    moves, new = {"S-1": "acme", "S-2": "acme"}, terms(gold="99.9", acme="99.99")
+    store_terms(support.engine, new, "v2", DAY, only_affected=True, plan_changes=moves)
+    support.consume(on_plan("gold"), on_plan("gold", "S-2"), notice(version="v2"))
+    for name in moves:
+        assert not support.write()
+        support.consume(events.SubscriptionChanged("A-1", name, DAY, plan="acme"))
+        support.clock.now += MINUTE
+    (id,) = support.write()
+    assert "Before: We promise an uptime of at least 99.9% " in support.emails()[id].text
+
+
 def test_each_plan_of_the_account_has_its_part_but_none_that_ends_before(support):
     changes, _ = email(
         support,

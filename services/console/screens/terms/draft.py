@@ -30,12 +30,19 @@ from services.console.screens.terms.findings import (
 )
 from services.console.screens.terms.first_terms import drop_upgrade_warning, read_first_terms
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
+from services.console.screens.terms.own_terms import (
+    begin_own_terms,
+    describe_moves,
+    move_subscriptions,
+    read_plan_changes,
+)
 from services.console.screens.terms.plan_switch import go_to_other_part, show_part, wants_other_part
 from services.console.screens.terms.review import describe_changes, describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.section_fields import SEVERITIES
 from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
 from services.console.screens.terms.terms_fields import (
+    PLANS_MOST,
     find_open_plan,
     list_hidden_fields,
     name_open_plan,
@@ -83,8 +90,11 @@ class Sum(Struct):
 
 
 @SCREEN.get("/new")
-def begin(request: StaffRequest, like: str = "", shape: str = "") -> Response:
-    """A form that begins with the terms in force, with the version `like`, or with a usual `shape`."""
+def begin(request: StaffRequest, like: str = "", shape: str = "", account: str = "") -> Response:
+    """A form that begins with the terms in force, with the version `like`, or with a usual `shape`. With an
+    `account`, it gives that customer their own terms."""
+    if account and (obstacle := begin_own_terms(request, account)):
+        return request.redirect("/terms", request.locale.text(obstacle, most=PLANS_MOST))
     return _render(request, like=like, shape=shape)
 
 
@@ -122,10 +132,13 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     is_empty = first is not None and first.is_empty
     if first and not is_empty and not then.startswith("compare"):
         form.choice("built_in_applied", ("yes", "no"))
+    body: dict[str, Any] = {"only_affected": form.values.get("major") == "affected"}
+    if effective_on and form.values.get("own_account"):
+        body["plan_changes"] = read_plan_changes(request, effective_on, versions[0])
     if form.errors:
         return None
     version = _name_version(every, str(effective_on))
-    body = {"version": version, "effective_on": str(effective_on), "major": "major" in form.values}
+    body |= {"version": version, "effective_on": str(effective_on), "major": bool(form.values.get("major"))}
     body["built_in_applied"] = (form.values.get("built_in_applied") or ("no" if is_empty else "yes")) != "no"
     try:
         terms = read_draft(body | {"terms": typed})
@@ -171,7 +184,7 @@ def _publish(request: RequestContext, terms: TermsPublished) -> Response:
         return request.redirect(f"/terms/versions/{terms.version}?rejected=true")
     day = request.locale.day(terms.effective_on)
     notice = "published_not_judged" if published.verdict == "not judged yet" else "published"
-    return request.redirect("/terms", request.locale.text(notice, day=day))
+    return move_subscriptions(request, published, request.locale.text(notice, day=day))
 
 
 def _render(
@@ -241,10 +254,11 @@ def _render_review(request: RequestContext, draft: str, preview: Preview, *, is_
     changes_credits = preview.is_retroactive and not is_empty
     return request.render(
         "review.html",
-        page=fetch_customer_page(request, terms),
+        page=fetch_customer_page(request, terms, request.form.values.get("own_plan", "")),
         is_empty=is_empty,
         has_old_terms=terms.built_in_applied or not preview.is_first,
         terms=terms,
+        moves=list(describe_moves(request, terms)),
         preview=preview,
         sections=describe_rows(preview, request.locale),
         changes=describe_changes(preview, request.locale),

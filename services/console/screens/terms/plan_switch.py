@@ -19,6 +19,7 @@ from shared.terms.fields.descriptions import WORD_KEYS
 from shared.user_input.words import fold_text
 
 _OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone", "built_in_applied", *WORD_KEYS)
+_OF_OWN_TERMS = ("own_account", "own_plan")
 
 
 def wants_other_part(form: Form) -> bool:
@@ -56,6 +57,7 @@ def go_to_other_part(form: Form) -> None:
 
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
     """Fills the form with the base of `terms`, or with one of their plans. The vendor's words stay."""
-    kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in _OF_ALL_PARTS}
+    keys = _OF_ALL_PARTS + _OF_OWN_TERMS
+    kept = {name: text for name, text in form.values.items() if name.partition(".")[0] in keys}
     terms = {"plans": {}} | terms | dict.fromkeys(WORD_KEYS)
     form.values = {**write_fields(terms, plan, read_followed(form.values, terms)), **kept, "then": "moved"}

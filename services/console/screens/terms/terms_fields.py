@@ -23,7 +23,7 @@ from shared.terms.fields.descriptions import WORD_KEYS
 from shared.terms.fields.lookup import field_at
 
 PLANS_MOST = field_at("plans").max_length
-_HIDDEN = re.compile(r"base|follows|open_plan|plan-\d+|.*_exact")
+_HIDDEN = re.compile(r"base|follows|open_plan|own_account|own_plan|plan-\d+|.*_exact")
 
 Hours = list[tuple[str, str]]
 

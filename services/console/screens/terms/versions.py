@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from garant.client.status.terms import LIST_TERMS, TermsResponse
 from garant.terms import BUILT_IN, HolidayHours, Week
+from services.console.screens.terms.own_terms import list_unmoved
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.wording import (
     HEADINGS,
@@ -57,9 +58,13 @@ def _render(request: RequestContext, versions: list[TermsResponse], shown: Terms
     listed = [one for one in versions if one.effective_on or one.version != no_terms(one.zone).version]
     groups = {name: [one for one in listed if _group_of(one) == name] for name in names}
     terms = terms_in(shown)
+    since = next(one.first_day for one in versions if one.state == "in force")
+    recent = [one for one in versions if one.first_day >= since and one.state != "rejected"]
+    unmoved = request.unless_away(lambda: [(one, list(list_unmoved(request, one))) for one in recent])
     return request.render(
         "versions.html",
         groups=groups,
+        unmoved=[(one, None) for one in recent if one.plan_changes] if unmoved is None else unmoved,
         has_published_none=not any(one.effective_on and one.state != "rejected" for one in versions),
         shown=shown,
         shown_group=_group_of(shown),

@@ -241,7 +241,8 @@ def test_first_terms_can_say_that_the_built_in_ones_never_applied(published, wri
 
 def test_a_terminal_asks_about_the_built_in_terms_once(published, write, monkeypatch):
     monkeypatch.setattr("cli.commands.terms.is_interactive", lambda: True)
-    garant("terms publish", write("--effective-on 2099-01-01"), typed="\nno\n")
+    assert "write `targets: worst`" in str(run("terms publish", write(""), typed="no\nno\n").exception)
+    garant("terms publish", write("--effective-on 2099-01-01"), typed="\nno\nyes\n")
     assert "Did you promise" not in garant("terms publish", write("--effective-on 2099-02-01"))
     assert [one.built_in_applied for one in published] == [False, True]
 
