@@ -95,6 +95,7 @@ def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], lan
 class ClaimNote(NamedTuple):
     text: str
     can_claim: bool
+    is_over: bool
 
 
 def word_early_claim(
@@ -112,4 +113,6 @@ def word_early_claim(
     asked_on = next((one.asked_on for one in claims if one.credit == credit and one.asked_on <= until), None)
     key = "recorded" if asked_on else "over" if today > until else "open" if month.claim.until else "any_time"
     period, day = name_period(month.claim.period, locale), locale.day(asked_on or until)
-    return ClaimNote(locale.text(f"early_claim_{key}", period=period, day=day), key in ("open", "any_time"))
+    return ClaimNote(
+        locale.text(f"early_claim_{key}", period=period, day=day), key in ("open", "any_time"), key == "over"
+    )

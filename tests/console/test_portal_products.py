@@ -9,10 +9,13 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from garant.client import BILLING
+from garant.events.codec import encode
 from garant.terms import BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from services.billing.credits.claims.store import list_claims
 from services.billing.subscriptions.products import store_products
+from services.billing.tables import terms_records
 from shared.database import write_transaction
+from shared.terms.store import TermsRecord, store_records
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.statement_services import closed_port
 from tests.console.conftest import find_accessibility_problems
@@ -21,7 +24,7 @@ from tests.console.portal import new_portal
 from tests.console.portal_services import NOW, portal_services
 from tests.console.test_portal_pages import browsing
 from tests.sla.other_terms import promise, publish
-from tests.sla.story import Story, observed, started, state
+from tests.sla.story import Story, instant, observed, started, state
 
 pytestmark = pytest.mark.usefixtures("kafka")  # Kafka cannot start after the browser
 
@@ -33,8 +36,9 @@ def services(tmp_path_factory):
     worst = replace(BUILT_IN_UPTIME, targets="worst", target_percent=Decimal("99.9"))
     plans = {"Pro": Plan(uptime=replace(worst, period="quarter"))}
     story, first = Story().at("2026-10-01 00:00"), "2026-10-01"
+    terms = publish(promise(worst, credits=CreditTerms(claim=Claim(30, runs_from="outage")), plans=plans))
     story.record(
-        publish(promise(worst, credits=CreditTerms(claim=Claim(30, runs_from="outage")), plans=plans)),
+        terms,
         started(targets=("app", "db"), price="0.00", starts_on=first),
         replace(started("S-3", targets=("app", "db"), starts_on=first), plan="Pro"),
         replace(started("S-4", targets=("shop",), starts_on=first), plan="Pro"),
@@ -52,6 +56,8 @@ def services(tmp_path_factory):
         tmp_path_factory.mktemp("portal"), {"app": "API", "db": "Dashboard"}, story
     ) as running:
         with write_transaction(running.billing.engine) as connection:
+            record = TermsRecord(offset=0, appended_at=instant(f"{first} 00:00"), value=encode(terms))
+            store_records(connection, terms_records, [record])
             store_products(connection, {"S-1": "Maps <b>", "S-3": "Search", "S-4": "Shop"})
         yield running
 
@@ -101,6 +107,7 @@ def test_a_deadline_that_ends_before_the_quarter_is_stated_and_can_be_met(servic
 def test_a_closed_month_without_a_credit_is_claimed_and_staff_see_that(
     services, portal, tmp_path, monkeypatch
 ):
+    assert re.findall(r"/months/2026-11#subscription-(S-.)", portal.get("/").text) == ["S-1"]
     page = portal.get("/months/2026-11")
     assert "in November 2026 earns a credit, you must claim it by 20 December 2026" in words(page)
     portal.post("/months/2026-11/claims/S-1", data={"form": form_token(page.text)})
@@ -116,6 +123,7 @@ def test_no_claim_is_taken_after_the_last_day_or_without_downtime(services, port
     page, before = portal.get("/"), BILLING.get("/accounts/A-1/early-claims")
     for text in words(page), statement(portal):
         assert "for the downtime so far in Q4 2026 was 6 November 2026." in text
+    assert "expected to earn" not in words(page).partition("Shop Pro")[2]
     for subscription in "S-1", "S-4":
         path = f"/months/2026-12/claims/{subscription}"
         assert path not in page.text

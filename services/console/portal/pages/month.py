@@ -20,7 +20,7 @@ from services.console.portal.customer_request import CustomerContext, CustomerRe
 from services.console.portal.pages.incidents import explains, read_incidents
 from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import month_of, period_containing
-from shared.figures.month_wording import word_deciding_target, word_early_claim
+from shared.figures.month_wording import ClaimNote, word_deciding_target, word_early_claim
 from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import is_for_month, period_dates
 from shared.web.refusals import ignore_refusal
@@ -87,6 +87,18 @@ def _render(request: CustomerContext, month: date) -> Response:
     incidents = news.incidents if news else []
     open_incidents = [one for one in incidents if is_present and one.resolved_at is None]
     granted, language = {one.credit for one in credits if one.granted != "0.00"}, request.locale.language
+
+    def word_claims(of: AccountMonth | None) -> dict[str, ClaimNote]:
+        return {
+            one.subscription: note
+            for one in (of.subscriptions if of else ())
+            if account and (note := word_early_claim(one, account.early_claims, granted, today, language))
+        }
+
+    notes, earlier = word_claims(figures), None
+    if is_present and (past := [one for one in months if one < name]) and request.uses("claims"):
+        # The last period's deadline runs while its credit still waits for the close or for usage.
+        earlier = request.unless_away(lambda: ask_status(request, GET_PORTAL_MONTH, past[-1]))
     return request.render(
         "month.html",
         month=month,
@@ -105,11 +117,9 @@ def _render(request: CustomerContext, month: date) -> Response:
         tickets=read_tickets(request, _list_ticket_ids(responses, figures)),
         credits=[one for one in credits if is_for_month(one.period, month, request.zone)],
         claimable=[one for one in credits if one.status == "claimable" and is_present],
-        claim_notes={
-            one.subscription: word_early_claim(one, account.early_claims, granted, today, language)
-            for one in (figures.subscriptions if figures else ())
-            if account
-        },
+        products=request.products,
+        claim_notes=notes,
+        earlier_claims={id: one for id, one in word_claims(earlier).items() if one != notes.get(id)},
         word_deciding_target=word_deciding_target,
         format_amount=format_amount,
         downtime=format_downtime,
