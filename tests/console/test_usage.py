@@ -1,14 +1,20 @@
 """Usage fees and product names in the console."""
 
+from datetime import date
+
 import pytest
+from fastapi import FastAPI
 from playwright.sync_api import expect
 
 from garant.client import BILLING
+from services.sla.figures.account_month import read_account_month
 from tests.billing.subscriptions.test_usage import miss
-from tests.console.console import form_token
+from tests.commands.helper import serve_api
+from tests.console.console import form_token, sign_in
 from tests.console.test_customer_plans import NEW, billing, console, send  # noqa: F401
 from tests.console.test_import_customers import check_look, read_seen
 from tests.console.test_invoices import open_page
+from tests.figures.test_worst_target_and_usage import close, two_outages
 
 # ruff: noqa: F811
 
@@ -51,6 +57,23 @@ def test_a_sheet_is_imported_only_as_it_was_previewed(billing, console):
     billing.start()
     assert "changed since the preview" in upload("6", seen=read_seen(upload("5"))).text
     assert amounts() == []
+
+
+@pytest.mark.slow
+def test_a_missed_month_names_the_target_that_decided_it(billing, console):
+    close(served := two_outages(1, 60))
+    billing.start()
+    miss(billing, "2026-11")
+    billing.clock.now, status = served.story.now, FastAPI()
+    sign_in(console, "bruno")
+
+    @status.get("/accounts/A-1/months/{month}")
+    def show(month: str):
+        first = None if month == "current" else date.fromisoformat(f"{month}-01")
+        return read_account_month(served.replica, "A-1", first, served.story.now).model_dump(mode="json")
+
+    with serve_api(status, "status"):
+        assert "db (November" in console.get("/customers/A-1").text
 
 
 def test_a_sheet_is_imported_and_a_missing_month_entered(billing, browser, start_console, tmp_path):

@@ -213,8 +213,9 @@ async def test_a_call_that_is_repeated_after_a_renaming_keeps_its_id(billing, ht
 
 @pytest.mark.parametrize("invoiced_by", ["api", "garant"])
 async def test_a_lost_database_gets_its_own_and_foreign_usage_from_kafka(
-    topics, billing, http, tmp_path, invoiced_by
+    topics, billing, http, tmp_path, monkeypatch, invoiced_by
 ):
+    monkeypatch.setattr("services.billing.app._UPDATE_GAUGES_EVERY_S", 0.01)  # the lag must know the topic
     billing.start()
     enter(http, row())
     await asyncio.to_thread(publish_outbox, topics, billing.engine, EVENT_OUTBOX)
