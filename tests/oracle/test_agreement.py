@@ -22,6 +22,7 @@ from tests.oracle.compare import (
     compare_support_history,
     compare_v3_history,
     compare_v4_history,
+    compare_v5_history,
 )
 from tests.oracle.history import Event
 from tests.oracle.model import Line, Oracle, end_of_history
@@ -29,6 +30,7 @@ from tests.oracle.random_calendars import compare_support_hours
 from tests.oracle.random_exclusions import exclusion_history
 from tests.oracle.random_v3_histories import v3_history
 from tests.oracle.random_v4_histories import v4_history
+from tests.oracle.random_v5_histories import v5_history
 from tests.oracle.support import ResponsePlan
 
 # These histories are slow, so their sample is chosen: few seeds that together reach every rule.
@@ -59,6 +61,14 @@ V4_RULES = {
     *(f"{case} out of hours" for case in ("received", "raised", "lowered", "holiday", "always open")),
     "late credit out of hours",
 }
+V5_SAMPLE = (15, 20, 25, 32, 43, 75)
+V5_RULES = {
+    *(f"worst of a {period}" for period in ("month", "quarter", "year")),
+    *("worst among equal credits", "worst without the lowest uptime"),
+    *("worst by requests", "worst beside a long outage"),
+    *("usage out of order", "usage of a partial month", "usage without a price"),
+    *("claim from lost downtime", "later deadline"),
+}
 EXCLUSION_SAMPLE = (0, 1, 2, 4, 5, 8, 14, 27, 37, 42, 58, 75)
 EXCLUSION_RULES = {
     *(f"exclusion of {state}" for state in ("down", "up", "unmeasured", "requests")),
@@ -68,6 +78,7 @@ SAMPLES: dict[object, Sequence[int]] = {
     compare_exclusion_history: EXCLUSION_SAMPLE,
     compare_v3_history: V3_SAMPLE,
     compare_v4_history: V4_SAMPLE,
+    compare_v5_history: V5_SAMPLE,
 }
 
 
@@ -92,6 +103,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_plan_support_history, 500),
         (compare_v3_history, 500),
         (compare_v4_history, 500),
+        (compare_v5_history, 300),
         (compare_exclusion_history, 200),
         (compare_probe_history, 100),
         (compare_support_hours, 10_000),
@@ -150,6 +162,7 @@ def cases_of_years(emitted: list[Event]) -> Iterator[str]:
     [
         (v3_history, V3_SAMPLE, V3_RULES),
         (v4_history, V4_SAMPLE, V4_RULES),
+        (v5_history, V5_SAMPLE, V5_RULES),
         (exclusion_history, EXCLUSION_SAMPLE, EXCLUSION_RULES),
     ],
 )
