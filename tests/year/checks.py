@@ -27,6 +27,7 @@ _STATUS_WORDS = {
     "expired": {"console": "Expired", "portal": "Not claimed in time"},
     "open": {"console": "Open", "portal": "Approved"},
     "deducted": {"console": "Deducted", "portal": "Settled"},
+    "paid": {"console": "Deducted", "portal": "Settled"},
     "withdrawn": {"console": "Withdrawn", "portal": "No longer due"},
     "overpaid": {"console": "deducted in excess", "portal": "Reduced"},
     "declined": {"console": "Declined", "portal": "Declined"},
@@ -212,7 +213,7 @@ def _check_report(installation, expected):
         row, sums = rows[account_or_month], _sum_up([expected.months[name] for name in names])
         assert {name: row["uptime"][name] for name in sums} == sums, account_or_month
         missed = [name for name in names if judged_figures(expected.months[name])["met"] is False]
-        earned = sum(expected.credit_for(*name).total for name in missed)
+        earned = sum(credit.total for name in missed if (credit := expected.credit_for(*name)))
         assert [Decimal(credits["credits"]) for credits in row["credits"]] == [earned], account_or_month
     totals = _part(installation.console().open_page(f"/reports?from={first}&to={last}"), "totals")
     earned, given = (
@@ -234,6 +235,7 @@ def _check_roll_forward(installation, expected):
         deducted[first_day(note["issued_on"][:7])] += Decimal(expected.credit_notes[note["account"]])
     documents = {one["number"] for path in ("/invoices", "/credit-notes") for one in BILLING.get_all(path)}
     month, today, closing = month_first(local_time(STARTS_AT).date()), installation.now.date(), 0
+    paid_out = 0
     while month <= today:
         days = {"from": str(month), "to": str(later(month, 1) - timedelta(days=1))}
         report = BILLING.get("/roll-forward", figure="deducted", **days)
@@ -247,7 +249,7 @@ def _check_roll_forward(installation, expected):
         assert report["is_provisional"] == (month == month_first(today))
         fixed = {name: sums[name] for name in (*_MOVEMENTS, "open", "held", "unclaimed")}
         assert report["is_provisional"] or expected.roll_forwards.setdefault(month, fixed) == fixed, month
-        month = later(month, 1)
+        month, paid_out = later(month, 1), paid_out - sums["paid_out"]
     totals = Counter()
     for credit in expected.credits.values():
         totals[credit.status] += credit.total
@@ -258,6 +260,7 @@ def _check_roll_forward(installation, expected):
         totals["claimable"],
     ]
     in_service = [account for account, customer in CUSTOMERS.items() if today < customer.ends_on]
+    assert paid_out == totals["paid"]
     assert sums["expected"] == sum(
         Decimal(forecast_budget(installation, one).expected_credit) for one in in_service
     )
@@ -281,14 +284,14 @@ def _check_budgets(installation, expected):
         assert _minutes(budget.allowed_ms) in for_staff
         assert f"of {_minutes(budget.allowed_ms)}" in for_customer
         assert ("SLA breached" in for_staff) == ("Exceeded" in for_customer) == budget.is_missed
-        credit = _money(budget.expected_credit)
-        assert (f"Expected credit: {credit}" in for_staff) == budget.is_missed, for_staff
+        credit, earns = _money(budget.expected_credit), Decimal(budget.expected_credit) > 0
+        assert (f"Expected credit: {credit}" in for_staff) == earns, for_staff
         is_doubtful = (
             account,
             f"{today:%Y-%m}",
         ) in expected.under_review or "no measurements" in for_customer
         is_promised = f"expected to earn you a credit of {credit}" in for_customer
-        assert is_promised == (budget.is_missed and not is_doubtful), for_customer
+        assert is_promised == (earns and not is_doubtful), for_customer
 
 
 def _check_public_page(installation, expected):
@@ -333,7 +336,7 @@ def _check_portal(installation, expected):
     for account in CUSTOMERS:
         portal = installation.portal(account)
         _assert_credit_rows(portal.open_page("/credits"), expected.credits_of(account), "portal")
-        invoices = re.findall(r"(CHF \S+) Payable", page_text(portal.open_page("/invoices")))
+        invoices = re.findall(r"CHF (?:0\.00|\S+(?= Payable))", page_text(portal.open_page("/invoices")))
         assert invoices[::-1] == list(map(_money, _invoice_totals(expected, account)))
         for month in _changed_months(expected, account):
             closed, page = expected.months[account, month], portal.open_page(f"/months/{month}")

@@ -87,14 +87,22 @@ class Browser(httpx.Client):
     def submit(self, path, **fields):
         response = self.post(path, data=fields)
         assert response.status_code in (200, 303), response.text
+        return lxml.html.fromstring(response.text) if response.text else None
 
     def press(self, path, button):
         """Opens the page, and sends the form whose button has this text."""
-        forms = self.open_page(path).xpath(".//form[.//button[contains(., $text)]]", text=button)
-        assert len(forms) == 1, f"{path} has {len(forms)} buttons '{button}'"
+        self.send_form(self.open_page(path), button)
+
+    def send_form(self, page, button, typed=()):
+        """`typed` has values by the labels of their fields. Returns the page that answers, if any."""
+        forms = page.xpath(".//form[.//button[contains(., $text)]]", text=button)
+        assert len(forms) == 1, f"{len(forms)} buttons '{button}' in: {page_text(page)}"
         named = forms[0].xpath(".//button[@name][contains(., $text)]", text=button)
         pressed = {one.get("name"): one.get("value") for one in named}
-        self.submit(forms[0].action, **dict(forms[0].form_values()), **pressed)
+        for label in typed:
+            (field,) = page.xpath(".//*[@id = //label[starts-with(., $text)]/@for]", text=label)
+            field.value = typed[label]
+        return self.submit(forms[0].action, **dict(forms[0].form_values()) | pressed)
 
 
 class Installation:

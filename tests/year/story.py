@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cli.local.ports import HOST, free_port, port_taken
-from garant.client import STATUS, send_request
+from garant.client import BILLING, STATUS, send_request
 from tests.locations.receiver import alert_call
 from tests.oracle.clock import parse
 from tests.waiting import eventually
@@ -24,9 +24,11 @@ class Customer(NamedTuple):
 
     period: str
     price: int
-    target: str
+    targets: Sequence[str]
+    plan: str = ""
     starts_on: date = date(2026, 11, 1)
     ends_on: date = date.max
+    product: str = ""
 
 
 class Stop(NamedTuple):
@@ -51,10 +53,13 @@ class Stop(NamedTuple):
 
 STARTS_AT = "2026-11-01 08:00"
 CUSTOMERS = {
-    "moser": Customer("month", 1_000, "shop"),
-    "quadri": Customer("quarter", 6_000, "shop"),
-    "yerly": Customer("year", 24_000, "shop", starts_on=date(2026, 1, 1)),
-    "lang": Customer("month", 60_000, "api", ends_on=date(2027, 9, 1)),
+    "moser": Customer("month", 1_000, ["shop"], "monthly"),
+    "quadri": Customer("quarter", 6_000, ["shop"], "quarterly"),
+    "yerly": Customer("year", 24_000, ["shop"], starts_on=date(2026, 1, 1)),
+    "lang": Customer("month", 60_000, ["api"], "monthly", ends_on=date(2027, 9, 1)),
+    "ulmer": Customer(
+        "month", 0, ["gateway", "dashboard"], "metered", ends_on=date(2027, 7, 1), product="Alpenpost"
+    ),
 }
 OUTAGES = {
     "shop": [
@@ -65,11 +70,18 @@ OUTAGES = {
         ("2027-10-30 23:00", "2027-10-31 06:00"),  # eight hours, because summer time ends
     ],
     "api": [("2027-07-12 06:00", "2027-07-12 16:00")],
+    "gateway": [
+        ("2026-11-09 10:00", "2026-11-09 10:30"),
+        ("2026-12-06 10:00", "2026-12-06 12:00"),
+        ("2027-02-10 08:00", "2027-02-10 16:00"),
+    ],
+    "dashboard": [("2026-11-20 10:00", "2026-11-20 10:30"), ("2026-12-07 22:00", "2026-12-08 04:00")],
 }
 APOLOGY = "Sorry for the night"
 _PRIVATE_CAUSE = "Your own load test"
 _PUBLIC_CAUSE = "A flooded data centre"
 _DECLINE_REASON = "An invoice is overdue"
+_USAGE_IS_MISSING = "Usage fees that are missing for credits"
 _AUTHOR = "ottilie"
 """The member of staff who excludes, declines and gives goodwill."""
 _GIVE_GOODWILL = (
@@ -81,6 +93,11 @@ _GIVE_GOODWILL = (
 def _commands(*commands):
     """The action that runs these commands of `garant`."""
     return lambda installation: [installation.garant(command) for command in commands]
+
+
+def _each(*steps):
+    """The action or the check that consists of these."""
+    return lambda installation: [step(installation) for step in steps]
 
 
 def _move_in(installation):
@@ -95,9 +112,14 @@ def _move_in(installation):
         email = contact_address(account)
         garant(f"customer put {account} --name {account.title()} {address} --email {email} --language en")
         garant(f"contact put {account} --account {account} --address {email} --language en --notifications")
-        plan = "" if customer.period == "year" else f"--plan {customer.period}ly"
+        sold = [
+            ("plan", customer.plan),
+            ("product", customer.product),
+            *(("target", one) for one in customer.targets),
+        ]
+        options = " ".join(f"--{name} {value}" for name, value in sold if value)
         garant(
-            f"subscription start {account} --account {account} {plan} --target {customer.target} "
+            f"subscription start {account} --account {account} {options} "
             f"--price {customer.price} --currency CHF --term {customer.period} --language en "
             f"--starts-on {customer.starts_on} --invoice-from {installation.now.date()}"
         )
@@ -106,6 +128,24 @@ def _move_in(installation):
 def _claim_in_portal_and_give_goodwill(installation):
     installation.portal("quadri").press("/credits/quadri/uptime/2026-Q4", "Claim")
     assert "given: 3" in installation.garant(_GIVE_GOODWILL)
+
+
+def _claim_before_the_close(installation):
+    portal = installation.portal("ulmer")
+    eventually(lambda: "you must claim it by 18 December 2026" in page_text(portal.open_page("/")))
+    portal.press("/", "Claim now")
+
+
+def _give_own_terms(installation):
+    console = installation.console()
+    (link,) = console.open_page("/customers/ulmer").xpath(".//a[contains(., 'their own terms')]/@href")
+    typed = {
+        "Credits are given": "within_months",
+        "Calendar months to claim": "2",
+        "That time runs from": "",  # the end of the period
+        "Effective date": "2027-02-01",
+    }
+    console.send_form(console.send_form(console.open_page(link), "Review changes", typed), "Publish")
 
 
 def _withdraw_exclusion_for_all(installation):
@@ -190,6 +230,66 @@ def _send_correction_in_console(installation):
     installation.console().press("/statements", "Send corrected statement")
 
 
+def _assert_each_target_is_shown(installation, month, **percents):
+    for text in _read_month(installation, "ulmer", month):
+        assert CUSTOMERS["ulmer"].product in text
+        assert "Each component is assessed on its own" in text
+        for target, percent in percents.items():
+            assert re.search(f"{target} [^%]*{percent}%", text), text
+
+
+def _check_separate_outages(installation):
+    _assert_each_target_is_shown(installation, "2026-11", gateway="99.930", dashboard="99.930")
+
+
+def _check_early_claim(installation):
+    for text in _read_month(installation, "ulmer", "2026-12"):
+        assert "We received your claim for December 2026 on 10 December 2026" in text
+    assert "before there was a credit" in page_text(installation.console().open_page("/customers/ulmer"))
+
+
+def _check_staff_know_of_missing_usage(installation):
+    assert BILLING.get("/missing-usage") == [
+        {"account": "ulmer", "subscription": "ulmer", "month": "2026-12"}
+    ]
+    assert _USAGE_IS_MISSING in page_text(installation.console().open_page("/today"))
+    _assert_each_target_is_shown(installation, "2026-12", gateway="99.731", dashboard="99.193")
+
+
+def _late_usage():
+    """The states of targets are late, too, because they are reported only when the clock moves."""
+    facts = [one for one in STATUS.get("/accounts/ulmer/late-facts") if one["kind"] != "state"]
+    return [(one["detail"], one["credit_before"], one["credit_after"]) for one in facts]
+
+
+def _check_first_usage(installation):
+    today = page_text(installation.console().open_page("/today"))
+    assert _USAGE_IS_MISSING not in today
+    assert "No invoice from Garant can deduct the credit" in today
+    assert _late_usage() == []
+    emails = installation.emails_to(contact_address("ulmer"))
+    (email,) = (one for one in emails if "Credit: uptime in December" in one.text)
+    assert CUSTOMERS["ulmer"].product in email.text
+
+
+def _check_lowered_usage(installation):
+    assert _late_usage() == [("usage", "300.00", "250.00")]
+
+
+def _check_only_ulmer_hears_of_terms(installation):
+    emails = [
+        (account, one) for account in CUSTOMERS for one in installation.emails_to(contact_address(account))
+    ]
+    assert [account for account, email in emails if "terms of service" in email.subject] == ["ulmer"]
+    assert "ulmer" not in page_text(installation.public_page("/en/sla/")).lower()
+
+
+def _check_deadline_in_months(installation):
+    assert "claim it by 30 Apr 2027" in page_text(
+        installation.portal("ulmer").open_page("/credits/ulmer/uptime/2027-02")
+    )
+
+
 def _check_gap_of_the_year(installation):
     emails = installation.emails_to(contact_address("yerly"))
     (statement,) = (email for email in emails if "statement for December" in email.subject)
@@ -214,11 +314,11 @@ def _check_downtime_until_removal(installation):
     assert budget["down_targets"] == []
 
 
-def _read_june(installation, account):
-    """The words of the portal's page and of the statement for June 2027."""
+def _read_month(installation, account, month):
+    """The words of the portal's page and of the statement for a month."""
     portal = installation.portal(account)
-    statement = portal.get("/statements/2027-06.pdf").raise_for_status()
-    return page_text(portal.open_page("/months/2027-06")), pdf_text(statement.content)
+    statement = portal.get(f"/statements/{month}.pdf").raise_for_status()
+    return page_text(portal.open_page(f"/months/{month}")), pdf_text(statement.content)
 
 
 def _check_secrets_are_kept(installation):
@@ -228,13 +328,13 @@ def _check_secrets_are_kept(installation):
         credits = portal.open_page("/credits").xpath(".//a[starts-with(@href, '/credits/')]/@href")
         pages = [portal.get(path).raise_for_status().text for path in ("/", "/credits", *credits)]
         emails = map(" ".join, installation.emails_to(contact_address(account)))
-        text = " ".join([*pages, *emails, *_read_june(installation, account)])
+        text = " ".join([*pages, *emails, *_read_month(installation, account, "2027-06")])
         assert _AUTHOR not in text.lower(), account
         assert (_PRIVATE_CAUSE in text) == (account == "moser"), account
 
 
 def _assert_exclusion_is_shown(installation, account, cause, excluded, cost):
-    for text in _read_june(installation, account):
+    for text in _read_month(installation, account, "2027-06"):
         outages = text.partition(" Outages ")[2].partition(" Excluded downtime ")[0]
         assert re.search(r"22 Jun 2027, 00:00.* 23:00.* 23 h", outages), text
         assert f"Excluded: {excluded}" in outages
@@ -266,7 +366,7 @@ def _check_decline(installation):
     page, emails = "/credits/quadri/uptime/2027-Q2", installation.emails_to(contact_address("quadri"))
     note = f"We have declined CHF 1,500.00. Reason: {_DECLINE_REASON}"
     assert note in page_text(installation.portal("quadri").open_page(page))
-    assert f"Declined ({_DECLINE_REASON})" in _read_june(installation, "quadri")[1]
+    assert f"Declined ({_DECLINE_REASON})" in _read_month(installation, "quadri", "2027-06")[1]
     (email,) = (email for email in emails if "our decision on your credit" in email.subject)
     assert f"Declined: CHF 1,500.00 Reason: {_DECLINE_REASON}" in email.text
     assert _AUTHOR in page_text(installation.console().open_page(page)).lower()
@@ -286,8 +386,12 @@ def _check_invoices_of_august(installation):
 
 STOPS = [
     Stop("2026-11-01 09:00", _move_in),
-    Stop("2026-12-01 07:00"),
+    # Each of Ulmer's targets was down for 30 minutes. Added up, they would miss the promise with 99.861 %.
+    Stop("2026-12-01 07:00", _commands("usage set ulmer 2026-11 2000"), check=_check_separate_outages),
+    # Ulmer's last outage ended on 8 December, so the ten days for a claim end before the month does.
+    Stop("2026-12-10 09:00", _claim_before_the_close, check=_check_early_claim),
     # Two hours of the outage across New Year. Yerly's credit is held, because ten months were not measured.
+    # Ulmer pays only for usage, and earns nothing until December's amount is known.
     Stop(
         "2027-01-01 07:00",
         credits={
@@ -296,37 +400,58 @@ STOPS = [
             "yerly/uptime/2026": "2400.00 held",
         },
         under_review=["yerly/2026-12"],
-        check=_check_gap_of_the_year,
+        check=_each(_check_gap_of_the_year, _check_staff_know_of_missing_usage),
     ),
     # The shop's customers get 5 % of a month's fee as goodwill: of 1,000, of 6,000 / 3 and of 24,000 / 12.
+    # The dashboard's six hours earn Ulmer 10 % of the usage. With the gateway's two, it would be 25 %.
     Stop(
         "2027-01-20 09:00",
-        _claim_in_portal_and_give_goodwill,
+        _each(_claim_in_portal_and_give_goodwill, _commands("usage set ulmer 2026-12 3000")),
         credits={
+            "ulmer/uptime/2026-12": "300.00 open",
             "quadri/uptime/2026-Q4": "400.00 open",
             "moser/goodwill/2027-01": "50.00 open",
             "quadri/goodwill/2027-01": "100.00 open",
             "yerly/goodwill/2027-01": "100.00 open",
         },
         under_review=["yerly/2026-12"],
-        check=_check_allowance_of_the_year,
+        outdated=["ulmer/2026-12"],
+        check=_each(_check_allowance_of_the_year, _check_first_usage),
+    ),
+    Stop(
+        "2027-01-25 09:00",
+        _each(_commands("usage set ulmer 2026-12 2500"), _give_own_terms),
+        credits={"ulmer/uptime/2026-12": "250.00 open"},
+        under_review=["yerly/2026-12"],
+        outdated=["ulmer/2026-12"],
+        check=_each(_check_lowered_usage, _check_only_ulmer_hears_of_terms),
     ),
     # The other four hours give Moser the right to terminate.
     Stop(
         "2027-02-01 07:00",
-        _commands("credit release yerly/uptime/2026 --key gap --reason 'our own gap'"),
+        _commands(
+            "credit release yerly/uptime/2026 --key gap --reason 'our own gap'",
+            "credit settle ulmer/uptime/2026-12 250 --key bank --reason 'by bank transfer'",
+        ),
         credits={
+            "ulmer/uptime/2026-12": "250.00 paid",
             "moser/uptime/2027-01": "100.00 deducted",
             "quadri/uptime/2026-Q4": "400.00 deducted",
             "yerly/uptime/2026": "2400.00 open",
             "moser/goodwill/2027-01": "50.00 deducted",
             "quadri/goodwill/2027-01": "100.00 deducted",
         },
-        outdated=["yerly/2026-12"],
+        outdated=["ulmer/2026-12", "yerly/2026-12"],
         check=_check_staff_know_of_correction,
     ),
-    # The same command gives no more goodwill.
-    Stop("2027-03-01 07:00", _commands("customer corrections send", _GIVE_GOODWILL)),
+    # The same command gives no more goodwill. The gateway's eight hours leave 98.8 % and earn 25 %, which
+    # Ulmer's own terms let it claim until the end of April.
+    Stop(
+        "2027-03-01 07:00",
+        _commands("customer corrections send", _GIVE_GOODWILL, "usage set ulmer 2027-02 1600"),
+        credits={"ulmer/uptime/2027-02": "400.00 claimable"},
+        check=_each(_check_deadline_in_months, _check_only_ulmer_hears_of_terms),
+    ),
     # Together with January, a false alarm would give Moser that right again.
     Stop("2027-03-10 09:00", _raise_false_alarm, under_review=["moser/2027-03"]),
     Stop(
@@ -341,7 +466,9 @@ STOPS = [
         outdated=["moser/2027-03"],
     ),
     Stop(
-        "2027-05-01 07:00", _send_correction_in_console, credits={"quadri/uptime/2027-Q1": "600.00 expired"}
+        "2027-05-01 07:00",
+        _send_correction_in_console,
+        credits={"quadri/uptime/2027-Q1": "600.00 expired", "ulmer/uptime/2027-02": "400.00 expired"},
     ),
     Stop("2027-05-12 09:00", _lose_end_of_outage, under_review=["moser/2027-05"]),
     Stop("2027-06-01 07:00", credits={"moser/uptime/2027-05": "100.00 held"}, under_review=["moser/2027-05"]),
@@ -351,6 +478,7 @@ STOPS = [
             "target correct mail up --from 2027-05-11T22:00:00Z --until 2027-05-12T22:00:00Z "
             "--reason 'a late copy of the alert' --yes",
             "target remove mail --yes",
+            f"subscription cancel ulmer {CUSTOMERS['ulmer'].ends_on}",
         ),
         credits={"moser/uptime/2027-05": "0.00 withdrawn"},
         outdated=["moser/2027-05"],

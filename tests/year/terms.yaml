@@ -29,3 +29,8 @@ terms:
         {target_percent: base, close_after_hours: base, bridge_hours: base, maintenance: base, credit: base,
          period: quarter}
       credits: {fee: price, claim: {within_days: 30}}
+    metered:
+      uptime:
+        {target_percent: base, close_after_hours: base, bridge_hours: base, maintenance: base, credit: base,
+         targets: worst}
+      credits: {fee: price, claim: {within_days: 10, from: outage}}
