@@ -282,9 +282,14 @@ class SubscriptionView:
         if (terms.body.get("credits", {}).get("claim") or {}).get("from") != "outage":
             return last_day
         counted, lost = [], []
-        for view in self.judged_views(period, terms):
-            lost += (own := view._ends_of_lost_downtime(period))
-            if own or view._has_shortfall(period, terms):
+        views = self.judged_views(period, terms)
+        corrections = [one for view in views for one in self.history.corrections.get(view.target, ())]
+        corrected = self._inside(
+            period, [(parse(one["starts_at"]), parse(one["ends_at"])) for one in corrections]
+        )
+        for view in views:
+            lost += (own := view._ends_of_lost_downtime(period, terms))
+            if own or _length(corrected) or view._has_shortfall(period, terms):
                 counted += view._ends_of_downtime(period, terms)
         if counted and max(counted + lost) > max(counted) + DAY:
             self.history.reached.add("claim from lost downtime")
@@ -297,11 +302,15 @@ class SubscriptionView:
         ends = [one.ended_at for one in outages if self._inside(period, one.parts)]
         return ends + [end - 1 for _, end in self._inside(period, self.failing)]
 
-    def _ends_of_lost_downtime(self, period: Period) -> list[int]:
+    def _ends_of_lost_downtime(self, period: Period, terms: Terms) -> list[int]:
         """The same for what corrections and exclusions have taken away, in whole or in part."""
         down = [(one.start, one.end) for one in self.stretches if one.state in ("down", "failing")]
+        start, end = self.history.day_start(period.days()[0]), self.history.day_start(period.after)
+        close = end + terms.body["uptime"]["close_after_hours"] * HOUR
         outages = [
-            self._inside(period, [*one.parts]) for one in find_outages(self._all_downtime, window_over=True)
+            [(max(a, start), min(b, close)) for a, b in one.parts if a < close and b > start]
+            for one in find_outages(self._all_downtime, window_over=True)
+            if self._inside(period, [*one.parts])
         ]
         failing = [(one.start, one.end) for one in self._all_downtime if one.state == "failing"]
         ends = [parts[-1][1] for parts in outages if _without(parts, down)]

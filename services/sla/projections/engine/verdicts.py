@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from datetime import date
 
 from msgspec.structs import replace
@@ -11,7 +10,11 @@ from msgspec.structs import replace
 from services.sla.projections.engine.findings import Findings, findings_since
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
 from services.sla.projections.measures.periods import ends_period, has_window
-from services.sla.projections.promises.claims import end_of_removed_downtime, ends_of_counted_downtime
+from services.sla.projections.promises.claims import (
+    end_of_removed_downtime,
+    ends_of_counted_downtime,
+    is_corrected,
+)
 from services.sla.projections.promises.uptime import month_shortfall
 from services.sla.projections.promises.worst_target import Verdict, choose_worst, rank, target_views
 from shared import calendar
@@ -74,18 +77,19 @@ def _judge_targets(
 
 
 def last_outage_date(
-    judged: Iterable[tuple[SubscriptionView, Findings, bool]], month: date, now: int
+    judged: list[tuple[SubscriptionView, Findings, bool]], month: date, now: int
 ) -> date | None:
     """Returns the local date from which a claim for the period that contains `month` runs under
     `from: outage`, or None if no outage counts.
 
     `judged` has the subscription or each of its `target_views`, with its findings and whether it has a
-    shortfall. Every target with a shortfall counts, because a correction can change which of them decides.
+    shortfall. Each target with a shortfall counts. After a correction all targets count, because it can make
+    a target miss whose outages are older than those that gave the deadline until then.
     """
-    days = []
+    days, counts_all = [], any(is_corrected(view, month) for view, *_ in judged)
     for view, findings, has_shortfall in judged:
         removed = end_of_removed_downtime(view, month, now)
-        if has_shortfall or removed:
+        if has_shortfall or removed or counts_all:
             ends = ends_of_counted_downtime(view, month, findings.spans, findings.outages, findings.ends)
             days += [calendar.local_date(end, view.zone) for end in (removed, *ends) if end]
     return max(days, default=None)

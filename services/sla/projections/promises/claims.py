@@ -7,7 +7,7 @@ from datetime import date
 from msgspec.structs import replace
 
 from garant.terms import PerDay
-from garant.time import MINUTE
+from garant.time import HOUR, MINUTE
 from services.sla.projections.measures.availability import (
     DOWN_STATES,
     Availability,
@@ -50,17 +50,26 @@ def end_of_removed_downtime(view: SubscriptionView, month: date, now: int) -> in
     }
     if unrelieved == timelines:
         return None
-    start, end = period_bounds(view, month)
+    (start, end), uptime = period_bounds(view, month), view.terms_of(month).terms.uptime
+    # After the close, the credit itself remembers the deadline that it has published.
+    until = min(end + (uptime.close_after_hours * HOUR if uptime else 0), now)
     other = replace(view, targets=unrelieved, cache=view.cache.setdefault(("unrelieved",), {}))
-    before, after = (availability_between(one, start, min(end, now)) for one in (other, view))
+    before, after = (availability_between(one, start, until) for one in (other, view))
     removed = {*before} - {*after}  # a month can have thousands of counts, and few of them differ
     still_down = [span[:2] for span in after if span[2] in DOWN_STATES]
     stretches = [(one.down_spans[-1][1], one.down_spans) for one in find_outages(before, True)]
-    stretches += [(span[1] - 1, [span]) for span in _failed_requests([*removed])]
+    stretches += [(span[1] - 1, [span]) for span in clip(_failed_requests([*removed]), start, end)]
     for ended_at, spans in sorted(stretches, reverse=True):
-        if sum(total_ms(clip(still_down, *span)) for span in spans) < total_ms(spans):
+        if spans[0][0] < end and sum(total_ms(clip(still_down, *span)) for span in spans) < total_ms(spans):
             return ended_at
     return None
+
+
+def is_corrected(view: SubscriptionView, month: date) -> bool:
+    """Whether a correction of any of the subscription's targets touches the period that contains `month`."""
+    start, end = period_bounds(view, month)
+    corrections = (one for name in all_targets(view.subscription) for one in view.timeline(name).corrections)
+    return any(max(start, one.starts_at) < min(end, one.ends_at) for one in corrections)
 
 
 def _failed_requests(spans: list[Span]) -> list[DownSpan]:

@@ -63,6 +63,20 @@ def test_the_outage_of_a_target_that_kept_its_own_promise_does_not_count():
     assert deadlines(run_targets(terms(targets="worst"), api=[EARLY], web=[LATE])) == ["2026-12-04"]
 
 
+def test_a_correction_that_makes_an_older_outage_miss_keeps_the_deadline():
+    longer = corrected(*EARLY, "down", target="api")
+    assert deadlines(run_targets(terms(targets="worst"), longer, api=[], web=[LATE])) == ["2026-12-20"]
+
+
+def test_cutting_an_outage_between_the_end_of_the_month_and_its_close_keeps_the_deadline():
+    cut, outage = (
+        corrected("2026-12-01 01:00", "2026-12-04 00:00", "up"),
+        ("2026-11-30 10:00", "2026-12-03 10:00"),
+    )
+    story = run_targets(terms(close_after_hours=120), cut, until="2026-12-06", app=[outage])
+    assert deadlines(story) == ["2027-01-02"]
+
+
 def test_failed_requests_count_on_their_last_date():
     count = events.RequestsCounted("app", instant("2026-11-09 00:00"), instant("2026-11-11 00:00"), 10, 10)
     assert deadlines(run_targets(terms(measure="requests"), count, app=[])) == ["2026-12-10"]
