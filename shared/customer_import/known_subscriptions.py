@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 from msgspec import structs
 
@@ -37,12 +37,15 @@ def match_rows(
         accounts = {one.account: "" for one in known.values()}
         rows = drop_guessed_accounts(rows, accounts | billing.call(GET_CUSTOMER_NAMES))
     rows = match_known(_read_as_products(match_names(rows, known, billing), known), known)
-    # Earlier releases refused a customer's second product, so no script relies on how they read such a sheet.
-    sold = {(row.values["account"], fold_product(row)) for row in rows if _is_product(row)}
-    if len(sold) > len(dict(sold)) or not any(row.earlier for row in rows):
+    if not any(row.earlier for row in rows):
         return rows
     earlier = match_known(match_names([row.earlier or row for row in rows], known, billing), known)
-    with_products = {one.account for one in known.values() if one.product}
+    # Earlier releases refused a customer's second product, but imported the other customers of that sheet.
+    sold = {(row.values["account"], fold_product(row)) for row in rows if _is_product(row)}
+    several = {account for account, count in Counter(account for account, _ in sold).items() if count > 1}
+    if several and all(known[row.subscription].product for row in earlier if row.subscription in known):
+        return rows
+    with_products = several | {one.account for one in known.values() if one.product}
     pairs = [
         (known[row.subscription].product, row.values.get("product"))
         for row in rows

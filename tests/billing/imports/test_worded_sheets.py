@@ -127,6 +127,13 @@ def test_a_sheet_that_imports_without_its_worded_columns_stays_as_it_is(vendor):
     assert stored("price", "targets", "plan", "product") == {"acme": ("5.00", [], None, None)}
 
 
+def test_one_customers_second_product_does_not_change_how_the_others_are_read(vendor):
+    sheet = f"{NAMED},Service,SLA\nAcme,5,month,2025-04-01,API,Gold\nZeta,5,month,2025-04-01,API,Gold"
+    vendor.run(sheet)
+    assert vendor.run(f"{sheet}\nZeta,7,month,2025-05-01,Shop,Gold").stdout.startswith("acme: unchanged\n")
+    assert stored("product") == {"acme": (None,), "zeta": ("API",), "zeta-shop": ("Shop",)}
+
+
 def test_the_column_of_the_template_names_and_renames_products(vendor):
     for name in ("Shop", "Store"):
         vendor.apply(f"{SOLD},product", "S-1,A,1,year,2025-04-01,API", f"S-2,A,1,year,2025-04-01,{name}")
