@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import date, timedelta
+from typing import get_args
 
 from msgspec import Struct
 
@@ -27,8 +28,10 @@ _NAMING = ("subscription", "account", "name")
 _COLUMNS = {name: COLUMNS[name] for name in (*_NAMING, "currency")} | {
     "product": ("product name", "Produkt", "produit", "prodotto"),
     "month": ("usage month", "period", "Monat", "Periode", "Zeitraum", "mois", "période", "mese", "periodo"),
+    # Neither "usage", which may be a quantity, nor "total", which may include VAT.
     "amount": (
-        *("usage fee", "usage fees", "usage charge", "usage", "fee", "charge", "cost", "total", "Betrag"),
+        *("net amount", "net", "amount (ex VAT)", "usage fee (ex VAT)"),
+        *("usage fee", "usage fees", "usage charge", "fee", "charge", "cost", "Betrag"),
         *("Nutzungsgebühr", "montant", "frais d’utilisation", "importo", "costi di utilizzo"),
     ),
 }
@@ -107,10 +110,11 @@ def send_usage(rows: Sequence[UsageRow], billing: ServiceClient, *, dry_run: boo
 
 def _read_month(text: str, order: DateOrder | None) -> date:
     """Spreadsheets store a typed month as its first date, and accountants write its last."""
-    with suppress(UnreadableValue):
-        day = read_date(text, order=order)
-        if 1 in (day.day, (day + timedelta(days=1)).day):
-            return month_of(day)
+    for one in [order] if order else get_args(DateOrder):  # 01/11/2026 begins a month in only one order
+        with suppress(UnreadableValue):
+            day = read_date(text, order=one)
+            if 1 in (day.day, (day + timedelta(days=1)).day):
+                return month_of(day)
     return read_month(text)
 
 

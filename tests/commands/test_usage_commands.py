@@ -57,5 +57,10 @@ def test_each_wrong_row_is_named_and_nothing_is_imported():
 
 
 def test_a_quantity_is_not_taken_for_the_fee():
-    sheet = "Subscription,Month,Usage,Cost\nS-1,2025-11,90000,9\n"
-    assert "several columns" in run("usage import -", typed=sheet).stderr
+    def send(headers):
+        return run("usage import -", typed=f"Subscription,Month,{headers}\nS-1,01/11/2025,90000,9\n").stderr
+
+    assert "several columns" in send("Amount,Cost")
+    assert "no column amount" in send("Usage,Total")
+    send("Usage,Amount (ex VAT)")
+    assert [(one["month"], one["amount"]) for one in garant_json("usage list")] == [("2025-11", "9.00")]
