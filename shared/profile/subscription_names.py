@@ -14,10 +14,11 @@ def name_subscriptions(
 
     `products` has the product names of single subscriptions, which replace the vendor's `product`.
     """
-    names = {
-        id: plan if plan and its.casefold() in plan.casefold() else f"{its} {plan or ''}".strip()
-        for id, plan in plans.items()
-        for its in [(products or {}).get(id) or product]
-    }
+    names = {}
+    for id, plan in plans.items():
+        own = (products or {}).get(id)
+        # A short name such as "API" is in "Capital" by chance, so it has to be a word of the plan.
+        is_in_plan = (f" {own} " if own else product).casefold() in f" {plan} ".casefold()
+        names[id] = plan if plan and is_in_plan else f"{own or product} {plan or ''}".strip()
     uses = Counter(names.values())
     return {id: f"{name} ({id})" if name and uses[name] > 1 else name or id for id, name in names.items()}

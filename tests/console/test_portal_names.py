@@ -39,6 +39,11 @@ def test_a_subscription_shows_its_id_only_to_tell_it_from_another(plans, product
     assert list(name_subscriptions(plans, product).values()) == names
 
 
+def test_a_product_name_is_left_out_only_if_it_is_a_word_of_the_plan():
+    names = name_subscriptions({"a": "Capital", "b": "API Pro"}, "Longhorn", {"a": "API", "b": "API"})
+    assert names == {"a": "API Capital", "b": "API Pro"}
+
+
 def test_an_account_gets_the_names_of_its_own_targets_only(services):
     def names_of(account):
         return STATUS.call(GET_ACCOUNT_MONTH, account, "current").target_names

@@ -72,17 +72,20 @@ def read_plan_changes(request: RequestContext, day: date, latest: TermsResponse)
 
 def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[str]:
     """What the review says about each subscription that moves, and about what would undo its move."""
-    locale, day = request.locale, terms.effective_on
+    locale, day, old_plans = request.locale, terms.effective_on, set()
     for id, plan in (terms.plan_changes or {}).items():
         one = request.billing.call(GET_SUBSCRIPTION, id)
         name, old = request.customers.name(one.account), plan_on(one, day)
         yield locale.text("own_moves", name=name, id=id, old=old or locale.text("base_terms"), plan=plan)
+        old_plans.add(old)
         if later := [
             each.effective_on for each in one.coming if each.effective_on > day and each.plan != old
         ]:
             yield locale.text("own_until_change", id=id, day=locale.day(later[0]))
         if comes_from_stripe(request, id):
             yield locale.text("own_from_stripe", id=id)
+    if len(old_plans) > 1:
+        yield locale.text("own_merges_plans")
 
 
 def list_unmoved(request: RequestContext, version: TermsResponse) -> Iterator[SubscriptionResponse]:
