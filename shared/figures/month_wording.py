@@ -92,6 +92,13 @@ def word_deciding_target(month: SubscriptionMonth, names: Mapping[str, str], lan
     return f"{locale.text('each_alone')} {locale.text(key, target=names.get(target, target))}"
 
 
+def word_awaited_usage(month: SubscriptionMonth, language: Language) -> str:
+    """Says that a credit can still rise with the usage fee, or "" if there is no prospect of a credit."""
+    judged = month.year or month.quarter or month.uptime
+    may_earn = judged and judged.down_ms and not judged.met
+    return late_locale(language).text("awaits_usage") if month.awaits_usage and may_earn else ""
+
+
 class ClaimNote(NamedTuple):
     text: str
     can_claim: bool

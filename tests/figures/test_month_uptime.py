@@ -4,9 +4,12 @@ from datetime import date
 
 import pytest
 
+from garant.events import UsageCharged
+from garant.money import Amount
 from garant.terms import Claim, CreditTerms
-from garant.time import MINUTE
+from garant.time import MINUTE, Instant
 from services.sla.figures.account_month import subscription_month
+from shared.figures.month_wording import word_awaited_usage
 from tests.figures.exclusions import excluded
 from tests.figures.test_account_month import read, story_of
 from tests.oracle.random_v5_histories import v5_history
@@ -45,6 +48,14 @@ def test_a_closed_month_has_the_deadline_of_its_open_quarter_despite_an_exclusio
     )
     (october,) = read(story, "2026-10").subscriptions
     assert (october.claim.period, october.claim.until) == ("2026-Q4", date(2026, 12, 9))
+
+
+def test_the_customer_reads_that_usage_is_still_to_come():
+    story, said = run_targets(promise(), starts_on="2026-10-01", app=[LONG]), []
+    for month in ("2026-12", "2026-10", "2026-11"):
+        story.record(UsageCharged("A-1", "S-1", month, Amount(100), Instant(story.now)))
+        said.append("not all known" in word_awaited_usage(read(story).subscriptions[0], "en"))
+    assert said == [False, True, False]
 
 
 @pytest.mark.slow

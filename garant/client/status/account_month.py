@@ -239,6 +239,10 @@ class SubscriptionMonth(Figures):
         description="The target in `by_target` whose figures the period takes. Until the period closes, it "
         "is the target with the lowest uptime",
     )
+    awaits_usage: bool = Field(
+        default=False,
+        description="Whether a usage fee that would raise the period's credits is still to come",
+    )
     claim: ClaimDeadline | None = Field(
         default=None,
         description="Null unless credits must be claimed, and the period has earned one or is still open "

@@ -122,6 +122,10 @@ class Budget(Figures):
         "can deduct",
     )
     is_excluded: bool = Field(default=False, description="Whether an exclusion covers the current downtime")
+    awaits_usage: bool = Field(
+        default=False,
+        description="Whether a usage fee that would raise the period's credits is still to come",
+    )
     target: str | None = Field(
         default=None,
         description="If each target has its own budget (`uptime.targets: worst`), the target whose allowed, "

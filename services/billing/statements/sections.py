@@ -26,6 +26,7 @@ from shared.calendar import local_date
 from shared.figures.late_wording import is_harmless, late_locale, word_late_fact
 from shared.figures.month_wording import (
     name_period,
+    word_awaited_usage,
     word_deciding_target,
     word_early_claim,
     word_exclusion_cost,
@@ -232,8 +233,8 @@ class _Writer:
             if claim := word_early_claim(month, statement.early_claims, granted, today, language):
                 notes.append(whose + claim.text)
                 can_claim |= claim.can_claim
-            if cost := word_exclusion_cost(month, language):
-                notes.append(whose + cost)
+            remarks = word_awaited_usage(month, language), word_exclusion_cost(month, language)
+            notes += [whose + one for one in remarks if one]
         parts = [Part("", columns, own, notes)]
         parts += [Part(self._text("other_credits"), columns, others)] if others else []
         last_notes = {

@@ -86,6 +86,8 @@ class BudgetWording:
         if further is not None:
             amount = self.money(further.credit, currency)
             yield self.text("next_costs", time=self.time(further.after_ms), amount=amount)
+        if budget.awaits_usage:
+            yield late_locale(self._locale.language).text("awaits_usage")
 
     def downtime(self, budget: Budget) -> Iterator[str]:
         """Sentences about what used the budget, and what it still takes."""

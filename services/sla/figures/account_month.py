@@ -20,7 +20,7 @@ from garant.client.status.account_month import (
 from garant.client.status.late_facts import for_customer
 from garant.errors import NotFound
 from garant.events import State
-from services.sla.figures.consequences import termination_right, zero_credits
+from services.sla.figures.consequences import awaits_usage, termination_right, zero_credits
 from services.sla.figures.excluded_downtime import compute_cost, find_excluded, find_measured_outages
 from services.sla.figures.month_uptime import MonthUptimes, claim_deadline, measure_targets, month_uptimes
 from services.sla.figures.present_timelines import PresentTimelines
@@ -163,6 +163,7 @@ def subscription_month(
         closes_at=None if closed or promise is None else closes_at(view, month),
         **asdict(uptimes),
         claim=claim_deadline(history, view, month, now) if promise else None,
+        awaits_usage=awaits_usage(subscription, view.period(month)),
         outages=listed,
         corrections=corrections,
         notable_corrections=list(_notable_corrections(view, corrections, listed, start, end)),

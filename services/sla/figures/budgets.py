@@ -28,6 +28,7 @@ from services.sla.figures.budget_prices import (
     within_caps,
 )
 from services.sla.figures.budget_scenarios import Scenarios, WorstTargetScenarios
+from services.sla.figures.consequences import awaits_usage
 from services.sla.figures.present_timelines import forecast_timeline, lasting_until, measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.engine.findings import findings_since
@@ -68,6 +69,7 @@ from services.sla.projections.promises.outages import counted_downtime, outage_c
 from services.sla.projections.promises.uptime import figures_between
 from services.sla.projections.promises.worst_target import rank, target_views
 from shared import calendar
+from shared.terms.credit_periods import read_period
 from shared.terms.rules import pays_even_if_met
 
 # A page has up to a thousand budgets, so these skip the lookup of their models.
@@ -254,6 +256,7 @@ class BudgetGroup:
                 earns_credit_at=time_budget.earns_credit_at,
                 credit=payer.total(own) if own else None,
             )
+        period = read_period(time_budget.period) if payer.source.usage else None
         return _Budget(
             account=payer.account,
             subscription=payer.subscription,
@@ -285,6 +288,7 @@ class BudgetGroup:
             failed_requests_ms=time_budget.failed_requests_ms,
             may_lapse=time_budget.forfeits and payer.source.ends_on is not None,
             target=self.target,
+            awaits_usage=period is not None and awaits_usage(payer.source, period),
         )
 
     @cached_property

@@ -17,7 +17,7 @@ from services.sla.projections.measures.credit_keys import (
     outage_key,
     uptime_key,
 )
-from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.subscriptions import SubscriptionHistory, days_in_service
 from services.sla.projections.promises.caps import apply_caps
 from services.sla.projections.promises.late_credits import late_credits
 from services.sla.projections.promises.outages import outage_credit
@@ -58,6 +58,15 @@ def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditK
     """The credit, if any, for the period that ends with `month`, before caps and as of `now` (ms)."""
     shortfall = judge_month(view, month, now).shortfall
     return {period_key(view, month): shortfall_credit(view, month, shortfall)} if shortfall else {}
+
+
+def awaits_usage(subscription: SubscriptionHistory, period: calendar.CalendarPeriod) -> bool:
+    """Whether the subscription had usage before the period's end, and a month of the period has none yet."""
+    usage = subscription.usage or {}
+    return any(one.amount for month, one in usage.items() if month < period.end) and any(
+        month not in usage and days_in_service(subscription, month, calendar.next_month(month))
+        for month in period.months
+    )
 
 
 def has_credit_limits(terms: TermsVersions, subscription: SubscriptionHistory) -> bool:

@@ -20,7 +20,7 @@ from services.console.portal.customer_request import CustomerContext, CustomerRe
 from services.console.portal.pages.incidents import explains, read_incidents
 from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import month_of, period_containing
-from shared.figures.month_wording import ClaimNote, word_deciding_target, word_early_claim
+from shared.figures.month_wording import ClaimNote, word_awaited_usage, word_deciding_target, word_early_claim
 from shared.locales.durations import format_downtime
 from shared.terms.credit_periods import is_for_month, period_dates
 from shared.web.refusals import ignore_refusal
@@ -120,6 +120,7 @@ def _render(request: CustomerContext, month: date) -> Response:
         products=request.products,
         claim_notes=notes,
         earlier_claims={id: one for id, one in word_claims(earlier).items() if one != notes.get(id)},
+        word_awaited_usage=word_awaited_usage,
         word_deciding_target=word_deciding_target,
         format_amount=format_amount,
         downtime=format_downtime,
