@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -115,7 +116,8 @@ def _read_month(text: str, order: DateOrder | None) -> date:
             day = read_date(text, order=one)
             if 1 in (day.day, (day + timedelta(days=1)).day):
                 return month_of(day)
-    return read_month(text)
+    # In a column of months, Excel's "Aug-28" is no day. Billing refuses a month outside the service.
+    return read_month(re.sub(r"^([^\W\d]{3,5})-(\d\d)$", r"\1 20\2", text))
 
 
 class _Subscriptions:
@@ -127,7 +129,8 @@ class _Subscriptions:
         self._ids = defaultdict[tuple[str, str], set[str]](set)
         for id, one in self._by_id.items():
             customer = [("account", one.account), ("account", names.get(one.account, ""))]
-            for column, text in (("subscription", id), ("product", one.product), *customer):
+            products = [("product", name) for name in ([one.product] if one.product else one.targets)]
+            for column, text in (("subscription", id), *products, *customer):
                 self._ids[column, fold_text(text)].add(id)
 
     def find(self, cells: dict[str, str], month: date) -> list[SubscriptionResponse]:

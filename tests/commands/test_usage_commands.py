@@ -7,7 +7,7 @@ from garant.client.billing.customers import PUT_CUSTOMER
 from tests.commands.helper import garant, garant_json, run
 from tests.commands.test_billing_commands import SOLD, engine  # noqa: F401
 
-SHEET = "Customer;Product;Month;Usage fee\nmüller ag;api;Nov 2025;CHF 1’200.50\nA-1;Maps;2025-11-01;0\n"
+SHEET = "Customer;Product;Month;Usage fee\nmüller ag;api;Nov-25;CHF 1’200.50\nA-1;Maps;2025-11-01;0\n"
 
 
 @pytest.fixture(autouse=True)
