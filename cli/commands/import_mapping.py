@@ -15,7 +15,7 @@ from shared.customer_import.mapping import ColumnsUnclear, SheetColumns
 from shared.customer_import.remembered import fetch_options
 from shared.customer_import.sheet import Sheet, SheetOptions, read_mapped_sheet
 from shared.customer_import.targets import has_targets
-from shared.terms.plan_names import fetch_plans
+from shared.terms.plan_names import sells_plans
 from shared.user_input.dates import DateOrder
 from shared.user_input.sheets.amounts import Separator
 from shared.user_input.sheets.tables import TableUnreadable
@@ -33,7 +33,7 @@ def read_with_mapping(
     currency: str | None = None,
 ) -> Sheet:
     """The options overrule what is remembered, and a warning names the rest. Raises TableUnreadable."""
-    columns = SheetColumns(data, lambda: bool(fetch_plans(BILLING)), partial(has_targets, STATUS))
+    columns = SheetColumns(data, partial(sells_plans, BILLING), partial(has_targets, STATUS))
     given = dict(_read_pair(pair, columns.samples) for pair in pairs)
     stored = fetch_options(BILLING, () if no_remembered else columns.samples)
     kept = {

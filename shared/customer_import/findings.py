@@ -93,6 +93,7 @@ MESSAGES = {
     "email_chosen": "all addresses become contacts, and the one for invoices is {address}",
     "known_customer": "{name!r} is taken to be the existing customer {account}",
     "name_kept": "the customer keeps the name {current!r}; to change it, map the column to name",
+    "own_plan_kept": "the customer keeps their own terms, {plan!r}; `garant subscription change` ends them",
     "similar_customer": "{name!r} becomes a new customer; if it is {other!r}, write that name",
     "not_started": "the subscription has not started, and is not imported",
     "runs_here": "{subscription} is not active in the file, but runs on here; give it an end date to stop it",

@@ -115,6 +115,7 @@ def read_mapped_sheet(columns: SheetColumns, options: SheetOptions, *, is_review
     guessed = {name: header for header, name in fields.items() if name and header in loose}
     ignored, strict = {header: "" for name, header in guessed.items() if name != "name"}, {}
     worded, earlier = {name: header for name, header in guessed.items() if header in columns.worded}, {}
+    is_reviewed |= not worded.keys().isdisjoint(options.values)  # whoever maps a value has seen the guesses
     if columns.worded and not is_reviewed:
         with suppress(ColumnsUnclear):
             earlier = {row.line: row for row in read_mapped_sheet(columns.earlier, options).rows}

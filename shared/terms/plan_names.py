@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from garant.client import ServiceClient
 from garant.client.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
+from shared.terms.plans import is_own_plan
 from shared.web.refusals import ignore_refusal
 
 
@@ -12,6 +13,11 @@ def fetch_plans(billing: ServiceClient) -> list[str]:
     with ignore_refusal(404):  # billing is of a release without plans
         return [one.plan for one in billing.call(LIST_PLANS)]
     return []
+
+
+def sells_plans(billing: ServiceClient) -> bool:
+    """Whether the terms have a plan that is not one customer's own. Raises like `fetch_plans`."""
+    return not all(map(is_own_plan, fetch_plans(billing)))
 
 
 def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:

@@ -37,6 +37,16 @@ PlanHistory = ByDate[str | None] | None
 sets a plan, so that most subscriptions need no memory for it."""
 
 
+OWN_PLAN_PREFIX = "Custom SLA for "
+"""With the account, this is the name of a plan that was negotiated with one customer."""
+
+
+def is_own_plan(plan: str | None) -> bool:
+    """Whether `plan` was negotiated with one customer. Sheets and Stripe go on naming the plan that was sold,
+    so they must not replace it."""
+    return plan is not None and plan.startswith(OWN_PLAN_PREFIX)
+
+
 def start_plans(event: SubscriptionStarted) -> PlanHistory:
     """The plans of the subscription that `event` starts."""
     return None if event.plan is None else ByDate([event.starts_on], [event.plan])

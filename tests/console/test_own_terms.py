@@ -63,14 +63,15 @@ def test_one_customer_gets_their_own_terms_and_a_missed_step_is_made_up(vendor, 
         page.get_by_label("Credits are given").select_option("within_months")
         page.get_by_label("Calendar months to claim").fill("2")
         page.get_by_label("That time runs from").select_option("outage")
-        page.get_by_label("Effective date").fill("2099-01-01")
+        page.get_by_label("Effective date").fill("2099-01-15")
         assert find_accessibility_problems(page) == []
         press(page, "Review changes")
         expect(page.get_by_role("region", name="2 changes")).to_contain_text("99.9599.987")
         expect(page.get_by_role("region", name="Recipients")).to_contain_text("1 customer whose terms change")
+        expect(page.get_by_text("of S-1 change only on")).to_be_visible()
         page.get_by_role("button", name="Publish").click()
         expect(page.get_by_text("Terms published")).to_be_visible()
-        assert coming_plans() == [["SLA acme"], ["SLA acme"], []]
+        assert coming_plans() == [["Custom SLA for acme"], ["Custom SLA for acme"], []]
         eventually(lambda: read_emails("terms") and not SUPPORT.get("/notifications/pending"))
         [email] = read_emails("terms")
         assert "at least 99.987%" in " ".join(email["text"].split())
@@ -82,12 +83,12 @@ def test_one_customer_gets_their_own_terms_and_a_missed_step_is_made_up(vendor, 
         expect(page.get_by_label("Uptime commitment")).to_have_value("99.987")
         page.get_by_label("Effective date").fill("2098-01-01")
         press(page, "Review changes")
-        expect(page.get_by_text("Terms are already published for 1 January 2099")).to_be_visible()
+        expect(page.get_by_text("Terms are already published for 15 January 2099")).to_be_visible()
 
         # This is what a console leaves behind that stops between its two steps.
         terms = STATUS.get("/terms")[0]["terms"]
         terms["plans"]["SLA birch"] = {}
-        second = {"version": "2", "effective_on": "2099-01-01", "major": True, "only_affected": True}
+        second = {"version": "2", "effective_on": "2099-01-15", "major": True, "only_affected": True}
         STATUS.post("/terms", second | {"terms": terms, "plan_changes": {"S-3": "SLA birch"}})
         page.goto("/terms")
         expect(page.get_by_text("Subscription S-3 of birch should have the plan")).to_be_visible()

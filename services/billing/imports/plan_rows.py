@@ -33,6 +33,7 @@ from shared.customer_import.report import Change, Price, RowResult
 from shared.requests.billing.imports import ImportRow
 from shared.requests.billing.subscriptions import PricedSubscription
 from shared.terms.drafts.quota_currency import QUOTA_WARNING
+from shared.terms.plans import is_own_plan
 from shared.terms.versions import TermsVersions
 from shared.user_input.countries import check_real_country, list_missing_parts
 from shared.user_input.postal_codes import fits_country, infer_country
@@ -238,6 +239,9 @@ def _plan_sla_plan(plan: RowPlan, today: date, versions: TermsVersions) -> None:
         return
     first = (wanted and first_day_of(wanted, day, versions)) or day
     if wanted == current.plan_on(first):
+        return
+    if is_own_plan(own := current.plan_on(first)) and not is_own_plan(wanted):
+        result.warnings.append(finding("own_plan_kept", "plan", plan=own))
         return
     if first > day:
         result.warnings.append(finding("plan_begins_later", "plan", plan=wanted, day=first))

@@ -26,6 +26,7 @@ from services.billing.subscriptions.plans import list_plans, match_plan
 from services.billing.subscriptions.state import Subscription, apply_event
 from shared.calendar import local_date
 from shared.customer_import.report import Change, RowResult
+from shared.terms.plans import is_own_plan
 from shared.terms.versions import TermsVersions
 
 _KEPT_AFTER_END = timedelta(60)
@@ -154,6 +155,8 @@ class _Plan:
         values: dict[str, Any] = {"price": coverage.price, "deployment": coverage.deployment}
         values["plan"] = coverage.plan or None
         if self.after is not None:
+            if is_own_plan(self.after.plan_on(day)) and not is_own_plan(coverage.plan):
+                del values["plan"]
             self._change(day, targets=targets, **values)
             return
         today = self._rules.today

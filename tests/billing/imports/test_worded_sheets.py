@@ -22,7 +22,7 @@ KNOWN = TargetNames({"api": "API", "dash": "Dashboard", "sr": "Search & Rescue",
 
 
 def settle_in_britain(vendor):
-    store_terms(vendor.billing.engine, with_plans("Gold"))
+    store_terms(vendor.billing.engine, with_plans("Gold", "Custom SLA for acme"))
     BRANDS.save(vendor.billing.engine, Brand(country="GB", currency="GBP"))
 
 
@@ -108,6 +108,18 @@ def test_guessed_ids_do_not_double_a_customer_who_was_imported_by_name(vendor):
     vendor.apply(NAMED, "Kestrel Freight,300,month,2025-06-05")
     assert vendor.run(BRITISH, *BOTH).exit_code == 0
     assert set(stored()) == {"W01", "W02", "kestrel-freight"}
+
+
+def test_a_sheet_never_takes_a_customers_own_terms_away(vendor):
+    sell(vendor, "Acme,10,Custom SLA for acme", header="Company,MRR,plan")
+    for sold in ("Gold", ""):
+        assert codes(sell(vendor, f"Acme,10,{sold}", header="Company,MRR,plan")) == [["own_plan_kept"]]
+    assert stored("plan") == {"acme": ("Custom SLA for acme",)}
+
+
+def test_a_mapped_value_makes_the_command_read_its_guessed_column(vendor):
+    vendor.run(f"{NAMED},Products\nAcme,5,month,2025-04-01,Both\nZeta,5,month,2025-04-01,API", *BOTH)
+    assert stored("targets") == {"acme": (["api", "shop"],), "zeta": (["api"],)}
 
 
 def test_an_unclear_amount_is_asked_about_once(vendor):

@@ -120,7 +120,7 @@ def connected():
 @pytest.fixture
 def vendor(billing, connected, monkeypatch):
     monkeypatch.setenv("GARANT_BILLING_STRIPE_KEY", "rk_live_123")
-    store_terms(billing.engine, with_plans("gold", "silver"))
+    store_terms(billing.engine, with_plans("gold", "silver", "Custom SLA for cus_1"))
     api = build_api(billing.engine, RULES, "t", billing.clock, list, list, SimpleNamespace(name="stripe"))
     with TestClient(api, headers={"Authorization": "Bearer t"}) as http:
         yield Vendor(billing, *connected, http)

@@ -2,8 +2,10 @@
 
 from datetime import date
 
+from garant.events import SubscriptionChanged
 from garant.money import format_amount
 from services.billing.customers.store import read_customer
+from services.billing.subscriptions.store import record_event
 from tests.billing.stripe_sync.conftest import seconds
 
 TIERS = [{"up_to": 5, "unit_amount": 10_00, "flat_amount": 3_00}, {"up_to": None, "unit_amount": 8_00}]
@@ -185,6 +187,17 @@ def test_metadata_overrides_the_product_whose_changes_apply_from_today(vendor):
     assert (started.plan, started.targets, started.deployment) == ("silver", ("a", "b"), "on-premises")
     assert (vendor.find("sub_own").changes, vendor.find("sub_none")) == ((), None)
     assert [(one.effective_on, one.plan) for one in vendor.find().changes] == [(date(2026, 2, 1), "gold")]
+
+
+def test_a_customer_keeps_their_own_terms_whatever_the_product_says(vendor):
+    vendor.subscribe()
+    vendor.follow()
+    sold = vendor.find().started
+    own = SubscriptionChanged(sold.account, sold.subscription, date(2026, 2, 1), plan="Custom SLA for cus_1")
+    record_event(vendor.billing.engine, own, vendor.billing.clock)
+    vendor.go("02-10")
+    vendor.decide(plan="gold")
+    assert vendor.find().changes == (own,)
 
 
 def test_what_cannot_be_mapped_waits_and_then_applies_from_its_date(vendor, stripe):

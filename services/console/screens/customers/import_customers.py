@@ -46,7 +46,7 @@ from shared.customer_import.run_import import (
 )
 from shared.customer_import.sheet import read_mapped_sheet
 from shared.customer_import.targets import has_targets
-from shared.terms.plan_names import fetch_plans
+from shared.terms.plan_names import sells_plans
 from shared.user_input.numbers import read_currency
 from shared.user_input.sheets.tables import MAX_TABLE_BYTES, TableUnreadable
 
@@ -66,7 +66,7 @@ def download_template(request: StaffRequest) -> Response:
     """A file with every column. It has no example row, which somebody might import."""
     text, columns = io.StringIO(), COLUMNS
     with suppress(ServiceAway):
-        columns = COLUMNS | (PLAN_COLUMN if fetch_plans(request.billing) else {})
+        columns = COLUMNS | (PLAN_COLUMN if sells_plans(request.billing) else {})
     csv.writer(text, delimiter=";").writerow([*columns, "product"])
     headers = {"Content-Disposition": 'attachment; filename="customers.csv"'}
     # Excel reads and saves UTF-8 only with a byte order mark.
@@ -100,9 +100,7 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
 
 
 def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
-    columns = SheetColumns(
-        data, lambda: bool(fetch_plans(request.billing)), partial(has_targets, request.status)
-    )
+    columns = SheetColumns(data, partial(sells_plans, request.billing), partial(has_targets, request.status))
     remembered = fetch_options(request.billing, columns.samples)
     options = choose_options(request, columns, remembered)
     mapped = columns.list_fields(options.columns)

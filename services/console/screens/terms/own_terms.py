@@ -27,12 +27,12 @@ from garant.events import TermsPublished
 from garant.terms import Plan
 from services.console.access.errors import RoleMissing
 from services.console.people import Role
-from services.console.screens.customers.screen import comes_from_stripe
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.terms_fields import PLANS_MOST, write_fields
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.calendar import add_months, month_of
+from shared.calendar import add_months, month_of, period_containing
 from shared.terms.drafts.preview import plan_on, terms_in
+from shared.terms.plans import OWN_PLAN_PREFIX
 from shared.web.refusals import ignore_refusal
 
 _PAUSES_S = (0.2, 0.5, 1, 3)
@@ -49,7 +49,7 @@ def begin_own_terms(request: RequestContext, account: str) -> str:
     if not (current := [plan_on(one, day) for one in _list_running(request, account, day)]):
         return "own_needs_subscription"
     # Events are never erased, so the plan is named for the account and not for the customer.
-    names = (f"SLA {account[:180]}" + (f" ({number})" if number > 1 else "") for number in count(1))
+    names = (OWN_PLAN_PREFIX + account[:180] + (f" ({number})" if number > 1 else "") for number in count(1))
     name = next(one for one in names if one in current or one not in terms.plans)
     copy = Plan(*(getattr(terms.for_plan(current[0]), section) for section in Plan.__struct_fields__))
     plans = terms.plans | {name: terms.plans.get(name, copy)}
@@ -82,8 +82,10 @@ def describe_moves(request: RequestContext, terms: TermsPublished) -> Iterator[s
             each.effective_on for each in one.coming if each.effective_on > day and each.plan != old
         ]:
             yield locale.text("own_until_change", id=id, day=locale.day(later[0]))
-        if comes_from_stripe(request, id):
-            yield locale.text("own_from_stripe", id=id)
+        uptime = terms.terms.for_plan(old).uptime
+        period = period_containing(day, uptime.period if uptime else "month")
+        if max(period.first, one.starts_on) < day:
+            yield locale.text("own_next_period", id=id, day=locale.day(period.end))
     if len(old_plans) > 1:
         yield locale.text("own_merges_plans")
 
