@@ -42,6 +42,7 @@ def visit(stop, installation, expected):
 
 
 @pytest.mark.scenario
+@pytest.mark.deadline(1_800)
 @pytest.mark.needs("cc")
 def test_for_fourteen_months_all_that_garant_shows_agrees_with_the_oracle(relay, tmp_path, clean_environment):
     expected, starts_at = Expected(), local_time(STARTS_AT)
