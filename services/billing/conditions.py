@@ -22,7 +22,7 @@ from services.billing.stripe_sync.store import describe_sync
 from services.billing.subscriptions.store import read_subscription_pages
 from services.billing.subscriptions.usage.missing import list_missing_usage
 from services.billing.summaries import read_summaries
-from services.billing.tables import ledger_entries, usage_fees
+from services.billing.tables import closed_months, ledger_entries, usage_fees
 from services.billing.transfers.batches.store import list_open_batches
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.store import count_to_deduct
@@ -38,6 +38,11 @@ _OWED_WITH_USAGE = (
     .group_by(ledger_entries.c.subscription)
     .having(func.sum(ledger_entries.c.amount) > 0)
 )
+_MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(
+    closed_months.c.subscription.in_(select(usage_fees.c.subscription))
+)
+"""Rises with each revision of these subscriptions' closed months, which `ChangeCache` does not notice."""
+_usage_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 _waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
 
 
@@ -53,6 +58,7 @@ def find_conditions(
     `connector` leads to the system that issues the invoices, if one is connected.
     """
     found: list[Finding] = []
+    today = local_date(clock(), rules.zone)
     if problem := why_unchecked():
         found.append(("credits_unchecked", ConditionCase(detail=problem)))
     with read_transaction(engine) as connection:
@@ -60,13 +66,16 @@ def find_conditions(
             found.append(("invoicing_paused", ConditionCase()))
         if imported := read_summaries(connection, rules, clock()).imported.invoices:
             found.append(("imported_invoices", ConditionCase(value=imported)))
-        for credit, amount in list_wrongly_lapsed(connection, rules, local_date(clock(), rules.zone)):
+        for credit, amount in list_wrongly_lapsed(connection, rules, today):
             owed = f"{credit.currency} {format_amount(amount)}"
             found.append(("credit_wrongly_lapsed", ConditionCase(subject=credit.credit, detail=owed)))
         cache = _waiting_claims.setdefault(engine, ChangeCache())
         if claims := cache.read(connection, clock(), None, lambda: list(connection.scalars(_CLAIMS))):
             found.append(("claims_waiting", ConditionCase(value=len(claims), stage=max(claims))))
-        found += _find_usage_cases(connection, rules, local_date(clock(), rules.zone))
+        key = today, rules.credits_only, connection.scalar(_MONTHS_REVISED)
+        found += _usage_cases.setdefault(engine, ChangeCache()).read(
+            connection, clock(), key, lambda: list(_find_usage_cases(connection, rules, today))
+        )
         outdated, latest_at = count_outdated(connection)
         if outdated:  # staff are told again when others join them, but once an hour at most
             found.append(("statements_outdated", ConditionCase(value=outdated, stage=latest_at // HOUR)))
