@@ -425,8 +425,8 @@ def test_a_held_credit_can_be_claimed_but_is_not_promised(services, read):
     of_basic = {"subscription": "S-4", "account": "basic", "period": "2026-09", "rule": "none"}
     services.billing.book(credit("900000.00", claim={"until": None}, **of_basic), DEFAULT_LIMITS)
 
-    assert "Uptime in September 2026 · Being reviewed" in read("/", "basic")
-    assert "Ready to claim · Being reviewed" in read("/credits", "basic")
+    assert "Uptime in September 2026 · Amount subject to review" in read("/", "basic")
+    assert "Ready to claim · Amount subject to review" in read("/credits", "basic")
     assert "may be lowered or withdrawn" in read("/credits/S-4/uptime/2026-09", "basic")
 
 
