@@ -102,7 +102,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: Subscriptions started, changed and cancelled.
+    garant.ch/what: Subscriptions started, changed and cancelled, and their usage fees.
     garant.ch/key: account
 spec:
   topicName: subscription.events

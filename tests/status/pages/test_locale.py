@@ -15,7 +15,7 @@ from tests.status.sites import DAY, HOUR, MINUTE, ms
 
 SOURCES = "\n".join(
     file.read_text()
-    for folder in ("pages", "pages.templates", "subscribers", "incidents")
+    for folder in ("pages", "pages.templates", "subscribers", "incidents", "terms")
     for file in files(f"services.status.{folder}").iterdir()
     if file.name.endswith((".py", ".html"))
 )
