@@ -73,7 +73,7 @@ def test_plans_are_not_mentioned_where_the_terms_have_none(billing, console):
 @pytest.mark.slow
 def test_a_plan_is_chosen_changed_and_given_up(billing, console):
     store_terms(billing.engine, with_plans(NAME, "silver"), effective_on=date(2025, 6, 1))
-    assert console.get("/customers/subscriptions/import/template").text.strip().endswith(";plan")
+    assert console.get("/customers/subscriptions/import/template").text.strip().endswith(";plan;product")
     new = {"account": "A-1", "subscription": "S-1", "currency": "CHF", "term": "year", "language": "en"}
     new |= {"plan": NAME, "picked": ""}
     assert "have this plan on that date" in send(console, NEW, **new, starts_on="2025-05-31").text

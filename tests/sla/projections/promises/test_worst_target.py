@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from garant.terms import BUILT_IN_OUTAGE, Exact, OutageTerms, PerDay, Plan
 from garant.time import MINUTE
 from tests.sla.other_terms import promise, publish, run_targets, tiers, uptime
-from tests.sla.story import changed, corrected, granted, lasting, months, totals
+from tests.sla.story import changed, corrected, granted, lasting, months, started, totals
 
 WORST = uptime(targets="worst", credit=tiers(("99.9", "10"), ("99", "25")))
 
@@ -42,6 +42,14 @@ def test_the_highest_credit_decides_before_the_lowest_uptime():
     terms = promise(replace(WORST, credit=PerDay(10, Decimal(24))))
     story = run_targets(terms, api=[down("11-03", 300)], web=[down("11-09", 30), down("11-10", 30)])
     assert outcome(story) == (60, "web", 200_00)
+
+
+def test_subscriptions_with_the_same_targets_choose_by_their_own_prices():
+    second = started("S-2", targets=("api", "web"), price="3000.00", term="month")
+    dearer = changed("2026-11-05", "S-2", price="6000.00")
+    terms = promise(uptime(targets="worst"))
+    story = run_targets(terms, second, dearer, api=[down("11-03", 60)], web=[down("11-09", 50)])
+    assert [one.calculation["target"] for one in granted(story.emitted)] == ["api", "web"]
 
 
 def test_a_target_that_was_never_measured_hides_no_other():
