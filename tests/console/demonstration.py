@@ -37,7 +37,7 @@ def ask_for_link(environment: dict[str, str]) -> str:
 def check_links_and_searches(address):
     """No link is dead and no page fails, for anybody in any language, and the searches find what there is."""
     links, problems = crawl(address, ["backerei", "2", "%_\\(ü"])
-    assert problems == []
+    assert problems == [], problems
     assert {
         "/budgets",
         "/credits/{credit:path}",
