@@ -108,5 +108,5 @@ def test_own_terms_need_standard_terms_and_the_role_that_changes_subscriptions(t
         assert "standard terms first" in console.get("/terms/new?account=acme", follow_redirects=True).text
         STATUS.post("/terms", FIRST)
         form = {"form": form_token(console.get("/terms/new").text)}
-        assert console.get("/terms/new?account=acme").status_code == 403
+        assert "Only billing staff" in console.get("/terms/new?account=acme", follow_redirects=True).text
         assert console.post("/terms/assign", data=form).status_code == 403

@@ -42,11 +42,11 @@ _PAUSES_S = (0.2, 0.5, 1, 3)
 def begin_own_terms(request: RequestContext, account: str) -> str:
     """Fills the form with a copy of the customer's terms as a plan, or opens the one that they were given
     before. Returns the key of a text that says why this is impossible, or ""."""
-    if not request.person.has(Role.BILLING):
-        return "own_needs_role"
     latest = request.status.call(LIST_TERMS)[0]  # starting from an earlier version would undo this one
     if latest.effective_on is None:
         return "own_needs_terms"
+    if not request.person.has(Role.BILLING):
+        return "own_needs_role"
     day, terms = max(latest.effective_on, add_months(month_of(request.today), 1)), terms_in(latest)
     if not (current := [plan_on(one, day) for one in _list_running(request, account, day)]):
         return "own_needs_subscription"
