@@ -41,7 +41,8 @@ _OWED_WITH_USAGE = (
 _MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(
     closed_months.c.subscription.in_(select(usage_fees.c.subscription))
 )
-"""Rises with each revision of these subscriptions' closed months, which `ChangeCache` does not notice."""
+"""The number of revisions of closed months among the subscriptions that have usage fees. It is part of the
+key of `_usage_cases`, because `ChangeCache` does not notice when a month is revised."""
 _usage_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 _waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()
 

@@ -25,7 +25,12 @@ from services.sla.projections.measures.availability import (
     target_periods,
 )
 from services.sla.projections.measures.credit_amounts import clip, total_ms
-from services.sla.projections.measures.periods import has_window, idle_time, month_name, period_bounds
+from services.sla.projections.measures.periods import (
+    idle_time,
+    last_month_served,
+    month_name,
+    period_bounds,
+)
 from services.sla.projections.measures.subscriptions import MonthFigures
 from services.sla.projections.promises.outages import find_outages
 from services.sla.projections.promises.uptime import figures_between, last_date_of_period
@@ -135,7 +140,7 @@ def claim_deadline(history: History, view: SubscriptionView, month: date, now: i
     claim, promise = terms.credits.claim, terms.uptime
     if claim is None or promise is None:
         return None
-    last = next(one for one in period.months[::-1] if has_window(view, one))
+    last = last_month_served(view, month)
     day: date | None = last_date_of_period(view, month, promise)
     if last in view.subscription.months:
         shortfall = judge_month(view, last, now).shortfall

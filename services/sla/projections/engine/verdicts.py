@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from services.sla.projections.engine.findings import Findings, findings_since
 from services.sla.projections.measures.availability import SubscriptionView, month_bounds
-from services.sla.projections.measures.periods import ends_period, has_window
+from services.sla.projections.measures.periods import ends_period, has_window, last_month_served
 from services.sla.projections.promises.claims import (
     end_of_removed_downtime,
     ends_of_counted_downtime,
@@ -55,7 +55,7 @@ def _verdicts(view: SubscriptionView, month: date, since: int, now: int) -> list
 def _judge_targets(
     view: SubscriptionView, views: dict[str, SubscriptionView], month: date, since: int, now: int
 ) -> list[Verdict]:
-    period, uptime = view.period(month), view.terms_of(month).terms.uptime
+    uptime = view.terms_of(month).terms.uptime
     findings = {name: findings_since(own, since, now)[2] for name, own in views.items()}
     monthly = {
         name: findings[name].of_month(own, month)[0] for name, own in views.items() if has_window(own, month)
@@ -67,7 +67,7 @@ def _judge_targets(
     long_outages, verdicts = findings_since(view, since, now)[2].long_outages, []
     for name, own in views.items():
         its = findings[name]
-        figures, _ = its.of_month(own, next(one for one in period.months[::-1] if has_window(own, one)))
+        figures, _ = its.of_month(own, last_month_served(own, month))
         if figures.longer:
             figures = replace(monthly[lowest], quarter=figures.quarter, year=figures.year)
         if shortfall := month_shortfall(view, month, figures, its.spans, long_outages, its.outages):
@@ -79,12 +79,14 @@ def _judge_targets(
 def last_outage_date(
     judged: list[tuple[SubscriptionView, Findings, bool]], month: date, now: int
 ) -> date | None:
-    """Returns the local date from which a claim for the period that contains `month` runs under
-    `from: outage`, or None if no outage counts.
+    """Returns the local date on which the last outage of `month`'s period ended, or None if no outage counts.
 
-    `judged` has the subscription or each of its `target_views`, with its findings and whether it has a
-    shortfall. Each target with a shortfall counts. After a correction all targets count, because it can make
-    a target miss whose outages are older than those that gave the deadline until then.
+    Each entry of `judged` is a view, its findings, and whether it has a shortfall. Under `targets: worst`
+    there is an entry for each target, and otherwise one for the whole subscription.
+
+    A view's outages count if it has a shortfall or had downtime removed. In a period with a correction, the
+    outages of all views count: the correction may have given a shortfall to a target with older outages, and
+    that must not shorten the deadline.
     """
     days, counts_all = [], any(is_corrected(view, month) for view, *_ in judged)
     for view, findings, has_shortfall in judged:

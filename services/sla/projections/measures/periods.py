@@ -52,10 +52,16 @@ def has_window(view: SubscriptionView, month: date) -> bool:
     return start < end and any(names for _, _, names in target_periods(view, start, end))
 
 
+def last_month_served(view: SubscriptionView, month: date) -> date:
+    """Returns the last month of `month`'s period in which the subscription is in service with a target, or
+    `date.min` if there is none."""
+    return next((each for each in view.period(month).months[::-1] if has_window(view, each)), date.min)
+
+
 def ends_period(view: SubscriptionView, month: date) -> bool:
     """Whether `month` is the last month of its period in which the subscription is in service with a
     target."""
-    return next((each for each in view.period(month).months[::-1] if has_window(view, each)), None) == month
+    return last_month_served(view, month) == month
 
 
 @lru_cache(maxsize=1_024)

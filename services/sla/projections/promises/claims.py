@@ -28,10 +28,11 @@ def ends_of_counted_downtime(
     outages: list[list[DownSpan]],
     ends: dict[int, int],
 ) -> list[int]:
-    """Returns when each outage ended (ms) that counts in the period that contains `month`.
+    """Returns the end (ms) of each outage, and of each span of failed requests, that counts in `month`'s
+    period. `spans`, `outages` and `ends` are those of `Findings`.
 
-    `spans`, `outages` and `ends` are those of `Findings`. An outage with a credit of its own is included, or
-    a correction that lengthens it would shorten the deadline.
+    Long outages are included although they have their own credits. Otherwise a correction that turns a short
+    outage into a long one would shorten the period's deadline.
     """
     bounds, uptime = period_bounds(view, month), view.terms_of(month).terms.uptime
     minutes = uptime.credit.longer_than_minutes if uptime and isinstance(uptime.credit, PerDay) else 0
