@@ -256,11 +256,14 @@ class SubscriptionView:
             if not self.is_judged_with(period, first):
                 continue
             view = self.deciding_view(period, terms)
+            if not view._has_shortfall(period, terms):
+                continue
+            runs_from = self._claim_runs_from(period, terms, first)
             if total := view._earned(period, terms):
                 credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
                     total,
                     terms,
-                    self._claim_runs_from(period, terms),
+                    runs_from,
                     self._last_instant(period),
                     target=view.target,
                 )
@@ -275,7 +278,7 @@ class SubscriptionView:
     def _earned(self, period: Period, terms: Terms) -> int:
         return rounded(self._uptime_credit(period, terms)) if self._has_shortfall(period, terms) else 0
 
-    def _claim_runs_from(self, period: Period, terms: Terms) -> date:
+    def _claim_runs_from(self, period: Period, terms: Terms, closed_with: date) -> date:
         last_day = period.days()[-1]
         if terms.body["uptime"].get("period") == "year":
             last_day = date(last_day.year, 12, 31)
@@ -293,7 +296,11 @@ class SubscriptionView:
                 counted += view._ends_of_downtime(period, terms)
         if counted and max(counted + lost) > max(counted) + DAY:
             self.history.reached.add("claim from lost downtime")
-        return max(map(self.history.local_date, counted + lost), default=last_day)
+        if not counted + lost:
+            return last_day
+        days = self.history.claims_ran_from.setdefault((self.subscription, closed_with), set())
+        days.update(map(self.history.local_date, counted + lost))
+        return max(days)
 
     def _ends_of_downtime(self, period: Period, terms: Terms) -> list[int]:
         """When each outage ended that counts for the credit, and the last instants with failed requests."""

@@ -74,6 +74,7 @@ class History:
     tickets: dict[str, Ticket] = field(default_factory=dict)
     highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
     fees: dict[Any, Fraction] = field(default_factory=dict)  # cached by `fees`
+    claims_ran_from: dict[Any, set[date]] = field(default_factory=dict)  # by subscription and closed month
     reached: set[str] = field(default_factory=set)  # rules that had an effect: random histories need them all
 
     @property

@@ -136,7 +136,8 @@ The worst target, usage and claims
 53. Of two amounts of usage with the same `at`, the one recorded later applies.
 54. A claim `from: outage` runs from the end of the last outage with counted downtime in the period, of any
     target that falls short. Downtime that a correction or an exclusion took from the period counts as well,
-    up to the close. In a period with a correction, every target counts.
+    up to the close. In a period with a correction, every target counts. After the close, the date never
+    moves back, even while the credit is 0.
 55. Under a claim of form 5, a published deadline never moves back, and a later one causes a revision of 0.
 """
 

@@ -105,6 +105,8 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
         closed = subscription.months[month]
         if uses.worst_target or uses.claims_from_outage:
             _, figures, shortfall = judge_month(view, month, now, review.start)
+            if shortfall and shortfall.claim_from:
+                closed.claim_from = shortfall.claim_from
         if uses.termination and right_to_terminate(view, month, figures):
             figures = replace(figures, may_terminate=True)
         if figures != closed.figures:

@@ -29,7 +29,11 @@ def judge_month(view: SubscriptionView, month: date, now: int, since: int | None
     key = "verdicts", view.coverage, month, now, next(reversed(view.subscription.months), None)
     if (verdicts := view.cache.get(key)) is None:
         view.cache[key] = verdicts = _verdicts(view, month, since or month_bounds(view, month)[0], now)
-    return choose_worst(view, month, verdicts)
+    verdict, closed = choose_worst(view, month, verdicts), view.subscription.months.get(month)
+    shortfall, earliest = verdict.shortfall, closed.claim_from if closed else None
+    if shortfall and shortfall.claim_from and earliest and shortfall.claim_from < earliest:
+        return verdict._replace(shortfall=replace(shortfall, claim_from=earliest))
+    return verdict
 
 
 def _verdicts(view: SubscriptionView, month: date, since: int, now: int) -> list[Verdict]:

@@ -33,11 +33,14 @@ class MonthFigures(Struct, EndOfPeriod, frozen=True, array_like=True, omit_defau
     year: QuarterFigures | None = None
 
 
-class ClosedMonth(Struct, gc=False):
+class ClosedMonth(Struct, omit_defaults=True, gc=False):
     """The last revision of a closed month."""
 
     revision: int
     figures: MonthFigures
+    claim_from: date | None = None
+    """Under `claim: {from: outage}`, the latest date from which the period's claim has run since the close.
+    The portal shows that deadline even while the credit is 0, so it must not move back."""
 
 
 class GrantedCredit(Struct, omit_defaults=True, gc=False):

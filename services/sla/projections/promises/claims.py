@@ -52,7 +52,7 @@ def end_of_removed_downtime(view: SubscriptionView, month: date, now: int) -> in
     if unrelieved == timelines:
         return None
     (start, end), uptime = period_bounds(view, month), view.terms_of(month).terms.uptime
-    # After the close, the credit itself remembers the deadline that it has published.
+    # After the close, `ClosedMonth.claim_from` keeps the deadline from moving back.
     until = min(end + (uptime.close_after_hours * HOUR if uptime else 0), now)
     other = replace(view, targets=unrelieved, cache=view.cache.setdefault(("unrelieved",), {}))
     before, after = (availability_between(one, start, until) for one in (other, view))

@@ -8,10 +8,11 @@ import pytest
 
 from garant import events
 from garant.events.terms_forms import read_terms
+from garant.money import Amount
 from garant.terms import Claim, CreditTerms, PerDay
 from tests.figures.exclusions import excluded
-from tests.sla.other_terms import promise, publish, run_targets, tiers, uptime
-from tests.sla.story import corrected, granted, instant, state
+from tests.sla.other_terms import promise, publish, run_targets, subscribed, tiers, uptime
+from tests.sla.story import corrected, granted, instant, observed, state
 
 FROM_OUTAGE = Claim(30, runs_from="outage")
 EARLY, LATE = ("2026-11-03 22:00", "2026-11-04 01:00"), ("2026-11-20 10:00", "2026-11-20 10:20")
@@ -74,6 +75,18 @@ def test_cutting_an_outage_between_the_end_of_the_month_and_its_close_keeps_the_
         ("2026-11-30 10:00", "2026-12-03 10:00"),
     )
     story = run_targets(terms(close_after_hours=120), cut, until="2026-12-06", app=[outage])
+    assert deadlines(story) == ["2027-01-02"]
+
+
+@pytest.mark.parametrize("remove", [lambda *span: corrected(*span, "up"), excluded])
+def test_cutting_an_outage_after_the_close_keeps_the_deadline_of_a_credit_that_waits_for_usage(remove):
+    story = subscribed(terms(), "2026-11-01", price="0.00")
+    story.record(state("2026-11-01 00:00", "up"), state("2026-11-30 10:00", "down"))
+    story.record(observed("2026-12-01 06:00"))
+    story.pass_time("2026-12-03 10:00")
+    story.record(state("2026-12-03 10:00", "up"), remove("2026-12-01 01:00", "2026-12-03 10:00"))
+    assert deadlines(story) == []
+    story.record(events.UsageCharged("A-1", "S-1", "2026-11", Amount(1000_00), instant("2026-12-03 10:00")))
     assert deadlines(story) == ["2027-01-02"]
 
 
