@@ -30,7 +30,7 @@ def test_a_product_without_a_fixed_price_is_started_renamed_and_given_usage(bill
     new = {"account": "A-1", "subscription": "S-1", "currency": "CHF", "term": "year", "language": "en"}
     send(console, NEW, **new, picked="", starts_on="2025-06-01", price="0", product="<b>API")
     assert "&lt;b&gt;API" in console.get("/customers/A-1").text
-    send(console, "/customers/subscriptions/S-1/product", product="Maps")
+    send(console, "/customers/subscriptions/S-1/rename", product="Maps")
 
     def enter(month="Nov 2025", **fields):
         return send(console, f"{USAGE}?account=A-1", subscription="S-1", month=month, **fields).text

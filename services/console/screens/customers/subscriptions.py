@@ -232,7 +232,7 @@ def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -
     return {}
 
 
-@SCREEN.post("/subscriptions/{subscription}/product", Role.BILLING)
+@SCREEN.post("/subscriptions/{subscription}/rename", Role.BILLING)
 def rename(request: StaffRequest, subscription: str) -> Response:
     """Sets the product name. Unlike a change, it has no date."""
     product = request.form.line("product", 100, required=False)
@@ -244,7 +244,7 @@ def rename(request: StaffRequest, subscription: str) -> Response:
     )
 
 
-@SCREEN.get("/subscriptions/{subscription}/product")
+@SCREEN.get("/subscriptions/{subscription}/rename")
 def show_product(request: StaffRequest, subscription: str) -> Response:
     """The form for the product name."""
     return request.render("product.html", subscription=_read_shown(request, subscription))
