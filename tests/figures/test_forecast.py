@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 from garant import events
-from garant.terms import Cap, CreditTerms, Plan
+from garant.terms import Cap, CreditTerms, PerDay, Plan
 from garant.time import DAY, HOUR, MINUTE, format_instant, parse_instant
 from services.sla.figures.budgets import budget_of
 from services.sla.figures.present_timelines import measurement_overdue_at
@@ -27,7 +27,7 @@ from tests.oracle.random_exclusions import add_exclusions
 from tests.oracle.random_terms import ZONES
 from tests.oracle.random_v5_histories import v5_history
 from tests.sla.other_terms import promise, subscribed, uptime
-from tests.sla.story import Story, changed, instant, state
+from tests.sla.story import Story, changed, instant, observed, state
 
 ADD_TERMS = {
     1: random_histories._terms,
@@ -156,5 +156,18 @@ def test_a_month_that_closes_after_the_present_one_uses_the_cap_first():
     story.record(changed("2026-12-01", plan="quick"))
     outages = ("2026-11-10 08:00", "2026-11-10 18:00"), ("2026-12-10 08:00", "2026-12-10 18:00")
     story.observe("2026-11-01 00:00", "2026-12-20 12:00", *outages)
+    (budget,) = check_forecasts(story)
+    assert (budget.is_missed, budget.expected_credit) == (True, 0)
+
+
+@pytest.mark.parametrize(("last_report", "min_minutes"), [("03:30", 0), ("03:30", 960), ("02:00", 0)])
+def test_an_ongoing_outage_uses_the_cap_in_the_month_that_has_just_ended(last_report, min_minutes):
+    cap = CreditTerms(caps=(Cap("12-months", Decimal(1)),))
+    story = subscribed(
+        promise(uptime(min_outage_minutes=min_minutes, credit=PerDay(0, Decimal(24))), credits=cap)
+    )
+    story.record(state("2026-11-01 00:00", "up"))
+    story.pass_time("2026-12-01 04:00")
+    story.record(state("2026-11-30 10:00", "down"), observed(f"2026-12-01 {last_report}"))
     (budget,) = check_forecasts(story)
     assert (budget.is_missed, budget.expected_credit) == (True, 0)

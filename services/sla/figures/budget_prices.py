@@ -13,11 +13,14 @@ from msgspec.structs import replace
 
 from garant.money import Amount, round_half_up
 from services.sla.figures.consequences import has_credit_limits, period_credit, recent_months
+from services.sla.figures.present_timelines import forecast_timeline
+from services.sla.late_facts.outcomes import NO_FIGURES
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_amounts import CreditAmount
 from services.sla.projections.measures.credit_keys import CreditKey
 from services.sla.projections.measures.periods import has_window
-from services.sla.projections.measures.subscriptions import SubscriptionHistory
+from services.sla.projections.measures.sorted_dict import set_by_key
+from services.sla.projections.measures.subscriptions import ClosedMonth, SubscriptionHistory, all_targets
 from services.sla.projections.promises.caps import CapCache, apply_caps
 from services.sla.projections.promises.late_credits import growing_since, late_credits
 from shared import calendar
@@ -111,7 +114,7 @@ def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditA
     for month in recent_months(now, view.zone)[:-1]:
         is_open = month not in view.subscription.months and has_window(view, month)
         if is_open and view.terms_of(month).terms.uptime:
-            pending |= period_credit(view, month, now)
+            pending |= period_credit(_as_at_close(view, month, now), month, now)
     if view.subscription.late_tickets and (since := growing_since(view)) < now:
         answered = {
             name: replace(one, is_answered=True, late_until=min(one.late_until, now))
@@ -120,3 +123,13 @@ def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditA
         subscription = replace(view.subscription, late_tickets=answered)
         pending |= late_credits(replace(view, subscription=subscription), since, now)
     return pending
+
+
+def _as_at_close(view: SubscriptionView, month: date, now: int) -> SubscriptionView:
+    """Returns the view with which `month` will close if nothing happens after `now` (ms). The present view
+    would leave out an outage that is still ongoing."""
+    months = dict(view.subscription.months)
+    set_by_key(months, month, ClosedMonth(0, NO_FIGURES))
+    timelines = {name: forecast_timeline(view.timeline(name), now) for name in all_targets(view.subscription)}
+    cache = view.cache.setdefault(("forecast", now), {})
+    return SubscriptionView(replace(view.subscription, months=months), timelines, view.terms, cache)
