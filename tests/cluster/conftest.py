@@ -28,16 +28,17 @@ collect_ignore_glob = [] if os.environ.get("GARANT_TEST_CLUSTER") else ["test_*.
 ORDER = (
     "production",
     "gitops",
+    "upgrade",
+    "backup",
     "install",
     "stories",
     "policies",
     "mistakes",
     "faults",
-    "upgrade",
-    "backup",
     "public_page",
 )
-"""Production first, alone on the cluster, and gone before a trial is there, which is broken last."""
+"""Tests with their own installation run before the shared trial exists, because two cores have no room for an
+upgrade beside it. The tests that break the shared trial run last."""
 FOUND = Found()
 
 
