@@ -51,10 +51,9 @@ from services.sla.projections.measures.credit_keys import CreditKey, outage_key
 from services.sla.projections.measures.exclusions import excuse_downtime, excused_time
 from services.sla.projections.measures.failed_requests import counts_between
 from services.sla.projections.measures.periods import (
-    has_window,
     idle_time,
+    last_month_served,
     period_bounds,
-    period_of,
 )
 from services.sla.projections.measures.subscriptions import SubscriptionHistory, all_targets, is_active
 from services.sla.projections.measures.timeline import (
@@ -426,14 +425,12 @@ def _timelines(history: History, subscription: SubscriptionHistory) -> dict[str,
 
 def _closing_month(view: SubscriptionView, today: date) -> date | None:
     """The month with which the period of `today` closes; None if it never does."""
-    first, end = period_of(view, calendar.month_of(today))
-    version = view.terms_of(first)
+    month = calendar.month_of(today)
+    version = view.terms_of(view.period(month).first)
     if version.terms.uptime is None or not view.terms.is_promised(version.version):
         return None
-    while (end := calendar.add_months(end, -1)) >= first:
-        if has_window(view, end):
-            return end
-    return None
+    last = last_month_served(view, month)
+    return None if last == date.min else last
 
 
 def _staying_down(timeline: Timeline, now: int, end: int) -> Timeline:

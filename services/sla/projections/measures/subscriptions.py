@@ -39,8 +39,8 @@ class ClosedMonth(Struct, omit_defaults=True, gc=False):
     revision: int
     figures: MonthFigures
     claim_from: date | None = None
-    """Under `claim: {from: outage}`, the latest date from which the period's claim has run since the close.
-    The portal shows that deadline even while the credit is 0, so it must not move back."""
+    """The date from which the time to claim the period's credit runs, under `claim: {from: outage}`. It is
+    stored so that it never moves back: the portal shows the deadline even while the credit is 0."""
 
 
 class GrantedCredit(Struct, omit_defaults=True, gc=False):
