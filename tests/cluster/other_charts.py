@@ -12,14 +12,27 @@ from tests.cluster.kube import Failed, run
 
 ROOT = Path(__file__).resolve().parents[2]
 OTHER_RULES = RULES_VERSION + 1
-RELEASE, RELEASE_COMMIT = "0.4.0", "b3b0769d89aabd1e47c890b2607281e87d4df66b"
-"""What an upgrade starts from."""
+RELEASE, RELEASE_COMMIT = "0.5.0", "33400cc42586d8cc71ddd6a6d7125bb4f1c7c09a"
+"""What an upgrade starts from. The commit precedes the change of the version, so it calls itself 0.4.0."""
 
 
 def with_other_rules(chart: Path, rules: int = OTHER_RULES) -> Path:
     """A copy of `chart` that installs rules `rules`."""
     copy = _copy(chart)
     _rewrite(copy / "rules.yaml", r"^rulesVersion: \d+", f"rulesVersion: {rules}")
+    return copy
+
+
+def with_variable_twice(chart: Path, component: str, name: str) -> Path:
+    """A copy of `chart` that keeps its own variable `name` of `component` beside the one of `extraEnv`.
+    Charts up to 0.4.0 installed both, and later charts keep both in such an installation."""
+    copy = _copy(chart)
+    is_chosen = f'and (eq (first .).component "{component}") (eq (last .) "{name}")'
+    _rewrite(
+        copy / "templates" / "_env.tpl",
+        r'^\{\{- define "garant.isInstalledTwice" -\}\}$',
+        r"\g<0>{{- if " + is_chosen + " }}true{{ end -}}",
+    )
     return copy
 
 

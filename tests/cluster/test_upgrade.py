@@ -10,7 +10,7 @@ import pytest
 from tests.cluster.images import Images, released_images
 from tests.cluster.installed import CHART, COMPONENTS, Installation
 from tests.cluster.kube import Failed, run
-from tests.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release
+from tests.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release, with_variable_twice
 from tests.cluster.table import Found
 from tests.upgrade.releases import ROOT, checksum_migrations
 
@@ -30,9 +30,13 @@ def released(sources: Path) -> Images:
 
 @pytest.fixture(scope="module")
 def upgraded(images: Images, sources: Path, released: Images) -> Iterator[Installation]:
-    """A trial of the release's chart and images, with a witness of this work tree."""
+    """A trial of the release's chart and images, with a witness of this work tree. Billing has a variable
+    twice, as if the trial had come from 0.4.0."""
+    chart = with_variable_twice(sources / "deploy" / "chart", "billing", "GARANT_LOG_LEVEL")
     made = Installation("upgrade", images)
-    made.install(*released.values(), REPEATED_VARIABLE, chart=sources / "deploy" / "chart")
+    made.install(*released.values(), REPEATED_VARIABLE, chart=chart)
+    (billing,) = made.kube.json("get", "deployment/garant-billing")["spec"]["template"]["spec"]["containers"]
+    assert [one["name"] for one in billing["env"]].count("GARANT_LOG_LEVEL") == 2
     made.witness.start()
     yield made
     made.remove()
@@ -49,7 +53,7 @@ def test_an_upgrade_from_the_last_release_keeps_everything(
 
 
 def test_a_variable_that_replaces_one_of_the_chart_survives_the_upgrade(upgraded: Installation) -> None:
-    """The chart of 0.4.0 lists both variables, and a patch that removes one of them removes both."""
+    """The installation lists both variables, and a patch that removes one of them removes both."""
     asked = "import os; print(os.environ.get('GARANT_LOG_LEVEL'))"
     assert upgraded.kube.python("deployment/garant-billing", asked).strip() == "warning"
 

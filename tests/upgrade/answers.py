@@ -12,23 +12,26 @@ Answers = dict[str, Any]
 
 _CLIENTS = {client.name: client for client in (BILLING, SUPPORT, STATUS)}
 _CHANGING = {
+    "billing": {"restored_at"},
     "support": {"sla_status", "response", "late_by_ms", "quota"},
     "status": {"url", "state"},
 }
-"""Fields that follow the clock or the ports, and are not stored."""
+"""Fields that follow the clock, the ports or a restore, and are not part of what a release has stored."""
 
 
 def list_questions() -> list[str]:
     """About everything in the installation that the environment of this process names."""
     subscriptions = [row["subscription"] for row in BILLING.get_all("/subscriptions")]
+    incidents = STATUS.get("/incidents", days=365, private=True, withdrawn=True)
     return [
-        *(f"billing /{name}" for name in ("subscriptions", "invoices", "credit-notes", "held")),
+        *(f"billing /{name}" for name in ("subscriptions", "invoices", "credit-notes", "held", "usage")),
+        *(f"billing /credit-batches/{row['batch']}" for row in BILLING.get_all("/credit-batches")),
         *(f"billing /subscriptions/{one}/{part}" for one in subscriptions for part in ("ledger", "credits")),
         *(f"billing /customers/{row['account']}" for row in BILLING.get_all("/customers")),
         *(f"support /tickets/{row['ticket']}" for row in SUPPORT.get_all("/tickets")),
         *("support /contacts", "support /quarantine", "support /rejections", "status /terms"),
-        *("support /profile", "support /staff", "status /signing-keys"),
-        *(f"status /incidents/{row['incident']}" for row in STATUS.get("/incidents", days=365)),
+        *("support /profile", "support /staff", "status /signing-keys", "status /subscribers"),
+        *(f"status /incidents/{row['incident']}" for row in incidents),
         *(f"status /maintenance/{row['maintenance']}" for row in STATUS.get("/maintenance")),
     ]
 

@@ -26,11 +26,18 @@ _ADDRESS = ("--street", "Seeweg", "--number", "1", "--postal-code", "8002", "--t
 def live_through_story(garant: Garant, folder: Path) -> None:
     """The environment of this process names the installation. `folder` is for files that commands read."""
     month = month_of(local_date(wall_clock(), BUILT_IN.zone))
+    _settle_batch(garant)
     _change_prices(garant, month)
     _decide_credits(garant, month)
     _void_invoices(garant)
+    _exclude_downtime(garant, month)
+    _give_goodwill(garant)
+    _sell_by_usage(garant, month)
+    _publish_terms(garant, folder, month)
     _write_to_support(garant, folder)
     _tell_the_public(garant)
+    _close_incidents(garant, folder)
+    _import_subscribers(garant, folder)
     _publish_what_is_rejected(garant, folder)
     _set_up_company(garant, folder)
     garant("customer", "emails", "--statements", "on", "--credits", "on")
@@ -41,6 +48,17 @@ def live_through_story(garant: Garant, folder: Path) -> None:
     for target in STATUS.get_all("/targets"):
         if target["target"] != "demo-app":
             STATUS.delete(f"/targets/{target['target']}")
+
+
+def _settle_batch(garant: Garant) -> None:
+    """Another system issues the invoices for a moment. This comes first, because Garant resumes invoicing
+    only when no credit is left to deduct."""
+    garant("credit", "give", "huber-metallbau", "--amount", "15.00", "--key", "g-1", "--reason", "Welcome")
+    garant("seller", "issuer", "other")
+    garant("credit", "batch", "make", "--key", "b-1")
+    (batch,) = BILLING.get_all("/credit-batches")
+    garant("credit", "batch", "settle", batch["batch"])
+    garant("seller", "issuer", "garant")
 
 
 def _change_prices(garant: Garant, month: date) -> None:
@@ -108,6 +126,45 @@ def _void_invoices(garant: Garant) -> None:
     eventually(lambda: BILLING.get_all("/credit-notes", account="fall-then-ended"))
 
 
+def _exclude_downtime(garant: Garant, month: date) -> None:
+    """The first day of the stated outage does not count for one subscription."""
+    day = add_months(month, -1) + timedelta(days=2)
+    interval = ("--from", f"{day}T06:00:00Z", "--until", f"{day + timedelta(days=1)}T12:00:00Z")
+    why = ("--reason", "The customer's firewall", "--subscription", "studio-bernasconi", "--by", "olga")
+    path = "/subscriptions/studio-bernasconi/ledger"
+    garant("target", "exclude", _CORRECTED, *interval, *why)
+    eventually(lambda: any(one["revision"] == 3 for one in BILLING.get_all(path)))
+
+
+def _give_goodwill(garant: Garant) -> None:
+    """Three subscriptions get it. One keeps it, one's is taken back, and one's is declined."""
+    names = ("rise-running", "rise-then-ending", "gartenbau-zingg")
+    garant("credit", "give", *names, "--amount", "20.00", "--key", "g-2", "--reason", "Slow exports")
+    garant("credit", "take-back", _goodwill(names[1]), "--reason", "Given by mistake")
+    garant("credit", "decline", _goodwill(names[2]), "--reason", "An invoice is overdue")
+
+
+def _goodwill(subscription: str) -> str:
+    credits = BILLING.get(f"/subscriptions/{subscription}/credits")
+    return next(one["credit"] for one in credits if one["cause"] == "goodwill")
+
+
+def _sell_by_usage(garant: Garant, month: date) -> None:
+    garant("subscription", "product", "huber-metallbau", "Seeblick API")
+    garant("usage", "set", "huber-metallbau", f"{add_months(month, -1):%Y-%m}", "310.00")
+
+
+def _publish_terms(garant: Garant, folder: Path, month: date) -> None:
+    """Terms of form 5. They begin in ten years, so that the demonstration's terms apply in the tests."""
+    draft = json.loads(garant("terms", "template", "tiers", "--effective-on", str(add_months(month, 120))))
+    draft["terms"]["uptime"]["targets"] = "worst"
+    draft["terms"]["credits"]["claim"] = {"within_months": 2, "from": "outage"}
+    draft["terms"]["plans"] = {"dedicated": {}}  # a customer of the demonstration has it
+    file = folder / "terms.json"
+    file.write_text(json.dumps(draft | {"major": False}))
+    garant("terms", "publish", str(file))
+
+
 def _write_to_support(garant: Garant, folder: Path) -> None:
     garant("demo", "write", "The export fails", "--text", "It stops at page 3.")
     (ticket,) = (one["ticket"] for one in SUPPORT.get("/tickets", account="demo"))
@@ -121,6 +178,27 @@ def _tell_the_public(garant: Garant) -> None:
     garant("incident", "open", "--title", "Slow exports", "--text", "We are looking into it.")
     form = f"http://127.0.0.1:{os.environ['GARANT_STATUS_PORT']}/en/subscribe/"
     httpx.post(form, data={"email": "anna@demo.example"}, trust_env=False).raise_for_status()
+
+
+def _close_incidents(garant: Garant, folder: Path) -> None:
+    """A private one gets a post-mortem, and a public one is withdrawn."""
+    resolved = ("--text", "It is over.", "--status", "resolved")
+    garant(
+        "incident", "open", "--title", "Lost jobs", *resolved, "--target", _CORRECTED, "--notify-customers"
+    )
+    garant("incident", "open", "--title", "False alarm", *resolved, "--no-notify")
+    ids = {one["title"]["en"]: one["incident"] for one in STATUS.get("/incidents", private=True)}
+    file = folder / "post-mortem.md"
+    file.write_text("## Cause\n\nA **full** disk.\n")
+    garant("incident", "post-mortem", ids["Lost jobs"], str(file))
+    garant("incident", "withdraw", ids["False alarm"])
+
+
+def _import_subscribers(garant: Garant, folder: Path) -> None:
+    file = folder / "subscribers.csv"
+    file.write_text("email,language\nbeat@demo.example,de\ncarla@demo.example,it\n")
+    garant("subscriber", "import", str(file))
+    garant("subscriber", "remove", "carla@demo.example")
 
 
 def _set_up_company(garant: Garant, folder: Path) -> None:
