@@ -160,7 +160,7 @@ dist: $(RUNNABLE) ## Put both wheels and the chart into dist/; TAG=v1.2.3 REGIST
 	$(BIN)/uv build --wheel --out-dir dist .
 	$(BIN)/uv build --wheel --out-dir dist deploy/client
 
-# The chart has the name of an image, so it goes below charts/.
+# The chart has the name of an image, so it goes below charts/. Its version is SemVer: 1.2.3.dev0 is 1.2.3-dev.0.
 .PHONY: push
 push: dist ## Also build the images, and push them and the chart to REGISTRY (needs Docker)
 	docker pull $(BASE)
@@ -168,7 +168,7 @@ push: dist ## Also build the images, and push them and the chart to REGISTRY (ne
 	  --base "$$(docker image inspect --format '{{index .RepoDigests 0}}' $(BASE))"
 	docker push $(REGISTRY)/garant:$(VERSION)
 	docker push $(REGISTRY)/garant-trial:$(VERSION)
-	helm push dist/garant-$(VERSION).tgz oci://$(REGISTRY)/charts
+	helm push dist/garant-$(subst .dev,-dev.,$(VERSION)).tgz oci://$(REGISTRY)/charts
 
 .PHONY: ghcr-login
 ghcr-login:

@@ -63,9 +63,13 @@ def check_release(base: str, tag: str) -> None:
 def check_version(tag: str) -> None:
     """Raises Refused unless the wheels, the chart and the chart's images all have the version `tag`."""
     chart = "deploy/chart/Chart.yaml"
-    for path, key in (("pyproject.toml", "version"), (chart, "version"), (chart, "appVersion")):
-        if (version := _written(path, rf'^{key} ?[=:] "?([^"\s]+)')) != tag:
-            raise Refused(f"The tag says {tag}, but {key} in {path} is {version}: make them agree.")
+    for path, key, wanted in (
+        ("pyproject.toml", "version", tag),
+        (chart, "version", tag.replace(".dev", "-dev.")),  # Helm needs SemVer: 1.2.3.dev0 is 1.2.3-dev.0
+        (chart, "appVersion", tag),
+    ):
+        if (version := _written(path, rf'^{key} ?[=:] "?([^"\s]+)')) != wanted:
+            raise Refused(f"The tag says {wanted}, but {key} in {path} is {version}: make them agree.")
 
 
 def package_chart(registry: str, folder: str) -> int:

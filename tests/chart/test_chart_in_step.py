@@ -60,7 +60,7 @@ def test_the_rules_version_is_the_code_s() -> None:
 def test_the_version_is_the_project_s() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-    assert (chart["version"], chart["appVersion"]) == (project, project)
+    assert (chart["version"], chart["appVersion"]) == (project.replace(".dev", "-dev."), project)
 
 
 @pytest.mark.parametrize("values", EVERY_VALUES)

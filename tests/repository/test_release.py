@@ -2,22 +2,32 @@
 
 import re
 import sys
-import tomllib
-from pathlib import Path
 
 import pytest
 import yaml
 
-VERSION = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]["version"]
+VERSION = "1.2.3"
 RELEASE = f"GITHUB_REPOSITORY=Some-One/Fork TAG=v{VERSION} make VENV=. release"
 REGISTRY = "ghcr.io/some-one/fork"
 BASE = "python@sha256:" + "a" * 64
 PUBLISHING = ("docker push", "helm push", "gh release create", "gh release upload")
 
 
+def set_version(checkout, name, key, version):
+    file = checkout.folder / name
+    file.write_text(re.sub(rf'(?m)^({key}\W+)[^"\s]+', rf"\g<1>{version}", file.read_text()))
+    (checkout.folder / ".runnable").touch()
+
+
+def set_versions(checkout, package, chart):
+    set_version(checkout, "pyproject.toml", "version", package)
+    set_version(checkout, "deploy/chart/Chart.yaml", "version", chart)
+    set_version(checkout, "deploy/chart/Chart.yaml", "appVersion", package)
+
+
 @pytest.fixture(autouse=True)
 def programs(checkout):
-    (checkout.folder / ".runnable").touch()
+    set_versions(checkout, VERSION, VERSION)
     checkout.stand_in("python", f'exec "{sys.executable}" "$@"')
     checkout.stand_in("docker", f"echo {BASE}")
     checkout.stand_in("helm", '[ "$1" != package ] || cp "$2/values.yaml" packaged.yaml')
@@ -56,11 +66,26 @@ def test_a_release_that_exists_already_gets_the_wheels(checkout):
     ],
 )
 def test_nothing_is_published_if_a_version_differs_from_the_tag(checkout, name, key):
-    file = checkout.folder / name
-    file.write_text(re.sub(rf"(?m)^({key}\W+){VERSION}", r"\g<1>0.0.1", file.read_text()))
-    (checkout.folder / ".runnable").touch()
+    set_version(checkout, name, key, "0.0.1")
     assert f"{key} in {name} is 0.0.1" in checkout.run(RELEASE).stderr
     assert checkout.calls(*PUBLISHING) == []
+
+
+def test_a_development_version_is_not_published_as_its_release(checkout):
+    set_versions(checkout, "1.2.3.dev0", "1.2.3-dev.0")
+    assert "version in pyproject.toml is 1.2.3.dev0" in checkout.run(RELEASE).stderr
+    assert checkout.calls(*PUBLISHING) == []
+
+
+def test_a_development_version_is_pushed_with_a_chart_in_semver(checkout):
+    set_versions(checkout, "1.2.3.dev0", "1.2.3-dev.0")
+    done = checkout.run("make VENV=. push TAG=v1.2.3.dev0 REGISTRY=registry.example")
+    assert done.returncode == 0, done.stderr
+    assert checkout.calls(*PUBLISHING) == [
+        "docker push registry.example/garant:1.2.3.dev0",
+        "docker push registry.example/garant-trial:1.2.3.dev0",
+        "helm push dist/garant-1.2.3-dev.0.tgz oci://registry.example/charts",
+    ]
 
 
 def test_nothing_is_published_if_the_last_image_cannot_be_built(checkout):
