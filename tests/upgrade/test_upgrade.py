@@ -50,7 +50,7 @@ _ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY
 
 @pytest.mark.scenario
 def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: Path) -> None:
-    before = recorded_answers(release)["home"]
+    before = answers_as_of_today(release, "home")
     environment = new_environment(unpack(release, "home", tmp_path), partitions={}) | _SETTINGS
     with in_environment(environment):
         with running(environment) as garant:
@@ -70,7 +70,7 @@ def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: 
 def test_the_backup_of_a_release_is_restored_and_goes_on(
     release: str, tmp_path: Path, topics: KafkaSettings
 ) -> None:
-    before, archive = recorded_answers(release)["backup"], str(unpack(release, "archive", tmp_path))
+    before, archive = answers_as_of_today(release, "backup"), str(unpack(release, "archive", tmp_path))
     # The fixture ages. Kafka would delete its last probe results before they are read.
     results = topics.topic(PROBE_RESULTS)
     own = describe_topic_settings(topics, [results], only_own=True)[results]
@@ -98,6 +98,15 @@ def test_the_archive_of_a_release_replays_to_the_same_bytes(release: str, tmp_pa
     archive = unpack(release, "archive", tmp_path)
     assert "Complete and undamaged" in garant_in({})("archive", "verify", "--records", str(archive))
     assert digest_replay(GARANT, archive) == recorded_answers(release)["replay"]
+
+
+def answers_as_of_today(release: str, installation: str) -> Answers:
+    """The recorded answers, in which a credit has expired if nobody has claimed it by its deadline."""
+    answers, today = recorded_answers(release)[installation], str(local_date(wall_clock(), BUILT_IN.zone))
+    for credit in (one for question in answers if question.endswith("/credits") for one in answers[question]):
+        if credit.get("status") == "claimable" and credit["claim_until"] < today:
+            credit["status"] = "expired"
+    return answers
 
 
 def check_that_it_goes_on(garant: Garant, before: Answers) -> None:
