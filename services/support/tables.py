@@ -111,6 +111,15 @@ addresses = Table(
 )
 """The addresses that contacts write from, in lower case. We write to the one whose `place` is 0."""
 
+customer_domains = Table(
+    "customer_domains",
+    metadata,
+    Column("domain", String(253), primary_key=True),
+    Column("account", String(200), primary_key=True, index=True),
+    author_column(),
+)
+"""The email domains that staff have added to customers, in lower case."""
+
 sign_in_links = Table(
     "sign_in_links",
     metadata,
@@ -208,6 +217,9 @@ tickets = Table(
     Column("resolution", String(20)),
     Column("resolution_due_at", BigInteger),
     Column("resolution_at_risk_at", BigInteger),
+    Column("severity_is_assumed", Boolean, nullable=False, server_default=false()),
+    Column("outage", JSON(none_as_null=True)),
+    Column("incident", JSON(none_as_null=True)),
     Index("tickets_by_status", "status", "due_at"),
     Index("tickets_by_time", "received_at", "ticket"),
     Index("tickets_by_deadline_revision", "deadline_revision", "covered"),
@@ -222,7 +234,17 @@ came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0:
 `waiting_for_customer`: whether we wrote last. `assignee` is the staff id of whoever takes care of it;
 `assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now.
 `without_support`: `covered` is false only because the terms promise this ticket no response time.
-`resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline."""
+`resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline.
+`severity_is_assumed`: a person's email named no severity, and staff have not answered or classified the
+ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, both as of the ticket's receipt."""
+
+recent_outages = Table(
+    "recent_outages",
+    metadata,
+    Column("row", Integer, primary_key=True, autoincrement=False),
+    Column("report", Text, nullable=False),
+)
+"""The status service's last `RecentOutages` (JSON), in one row."""
 
 ticket_words = Table(
     "ticket_words",

@@ -30,6 +30,11 @@ class Profile(Answer):
         description="The languages that the status page and the portal offer, like de,en. Empty means all "
         "languages",
     )
+    outage_severity: Literal["", "off"] = Field(
+        default="",
+        description="Unless this is off, an email that names no severity opens a ticket as down while a "
+        "target of its subscription is down",
+    )
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
 from garant.client.support.contacts import Recipient, RemainingQuota
 from garant.client.support.inbox import Attachment, MessageWithFiles
+from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.client.support.outbox import EmailWithText
 
 SlaStatus = Literal[
@@ -142,6 +143,10 @@ class TicketDetails(Ticket):
     emails: list[EmailWithText]
     notes: list[Note]
     viewers: list[Viewer] = Field(description="The staff who are viewing the ticket now")
+    outage: TicketOutage | None = Field(default=None, description="What was down when it was received")
+    incident: TicketIncident | None = Field(
+        default=None, description="The incident that concerned its subscription when it was received"
+    )
 
 
 class LoggedWork(Ticket):

@@ -197,6 +197,7 @@ def _open_ticket(
         email_origin(row.message),
         subject=row.subject,
         acknowledge=row.sender is not None and row.automatic is None,
+        severity_is_assumed=severity is None and row.automatic is None,
     )
     return open_ticket(connection, new, clock)
 

@@ -17,9 +17,10 @@ from services.support.email.reading.parse_email import ParsedEmail
 from services.support.email.reading.threads import find_linked_ticket, referenced_ticket_ids
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.settings import SupportSettings
-from services.support.tables import messages, notifications, outgoing_emails, tickets
+from services.support.tables import messages, tickets
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
+from services.support.tickets.people.staff_emails import select_staff_emails
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
 from shared.database import lock_name
 
@@ -123,13 +124,9 @@ def _find_internal_emails(connection: Connection, message_ids: tuple[str, ...]) 
     """Those of the Message-IDs that are of a note or of a warning to staff, each with its ticket."""
     if not message_ids:
         return {}
-    c, sent = messages.c, outgoing_emails.c
+    c = messages.c
     notes = select(c.message_id, c.ticket).where(c.message_id.in_(message_ids), c.is_note)
-    warnings = (
-        select(sent.message_id, notifications.c.ticket)
-        .join(notifications)
-        .where(sent.message_id.in_(message_ids), sent.purpose.in_(("at-risk", "missed")))
-    )
+    warnings = select_staff_emails(message_ids)
     return {id: ticket for id, ticket in connection.execute(notes.union(warnings)) if ticket is not None}
 
 

@@ -183,13 +183,15 @@ def _open_ticket(
 ) -> str:
     account = contact.account if contact else UNKNOWN_ACCOUNT
     names = read_severity_words(connection, email.received_at).values()
+    named = parse_severity(email.parsed.subject, (), settings.address, names)
     new = NewTicket(
         find_requester(connection, settings, account, contact, email.received_at),
-        parse_severity(email.parsed.subject, (), settings.address, names) or email.severity,
+        named or email.severity,
         email.received_at,
         email_origin(number),
         subject=email.parsed.subject,
         acknowledge=not email.parsed.reply_unwanted and email.parsed.return_path != "",
+        severity_is_assumed=not (named or email.names_severity or email.parsed.automatic),
     )
     ticket, _ = open_ticket(connection, new, clock)
     return ticket

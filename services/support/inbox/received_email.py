@@ -30,7 +30,7 @@ class ReceivedEmail(Struct, frozen=True):
     is the sender's domain if our server verified it. `addressed_to_us`: our address is in To, not only in Cc.
     `raw_digest` is that of all bytes, the headers of our server included; `content_digest` is equal for two
     copies. `compressed` is the email as it was received (zlib). `unreadable` says why nothing can be made of
-    it.
+    it. `names_severity` is false if `severity` is only the default.
     """
 
     fetched: FetchedEmail
@@ -43,6 +43,7 @@ class ReceivedEmail(Struct, frozen=True):
     content_digest: str
     compressed: bytes
     unreadable: str | None
+    names_severity: bool = False
 
     @property
     def sender(self) -> str:
@@ -69,16 +70,18 @@ def parse_received_email(fetched: FetchedEmail, settings: SupportSettings, clock
     if not raw:  # it could not be fetched, so nobody knows what it says
         content_digest = sha256(f"{fetched.uidvalidity}/{fetched.uid}".encode()).hexdigest()
     recipients = (*parsed.recipients, *headers.all("delivered-to")[:5])
+    severity = parse_severity(parsed.subject, recipients, settings.address)
     return ReceivedEmail(
         fetched,
         parsed,
         min(fetched.received_at, clock()),
         authenticate_sender(headers, parsed.sender, settings),
-        parse_severity(parsed.subject, recipients, settings.address) or settings.default_severity,
+        severity or settings.default_severity,
         any(is_our_mailbox(one, settings) for one in parse_addresses(headers, "to")),
         raw_digest,
         content_digest,
         # A large email is mostly files that are compressed already: trying again would take seconds.
         zlib.compress(raw, 1 if len(raw) < _LARGE else 0),
         unreadable,
+        severity is not None,
     )

@@ -11,6 +11,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, func, select
 
 from garant.client.support.contacts import Recipient
+from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.time import HOUR
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
@@ -26,6 +27,7 @@ from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import update_ticket
 from shared.clock import Clock
+from shared.locales.locale import Language
 
 _PURPOSES = ("acknowledgement", "uncovered")
 _HEADERS = (("Auto-Submitted", "auto-replied"), ("X-Auto-Response-Suppress", "All"))
@@ -105,8 +107,37 @@ def render_acknowledgement(
         "due": "" if due_at is None else format_instant(due_at, zone, to.language),
         "zone": zone,
         "late": due_at is not None and due_at <= now,
+        "outage": _describe_outage(ticket, to.language, zone),
+        "incident": _describe_incident(settings, ticket, to, zone),
     }
     return render_email("acknowledgement", to.language, values)
+
+
+def _describe_outage(ticket: Row[Any], language: Language, zone: str) -> dict[str, str] | None:
+    if (stored := getattr(ticket, "outage", None)) is None:  # a caller's own row may lack the column
+        return None
+    outage = TicketOutage.model_validate(stored)
+    return {
+        "down": ", ".join(outage.names[language]),
+        "since": format_instant(outage.starts_at, zone, language),
+        "until": format_instant(outage.ends_at, zone, language) if outage.ends_at else "",
+    }
+
+
+def _describe_incident(
+    settings: SupportSettings, ticket: Row[Any], to: Recipient, zone: str
+) -> dict[str, str] | None:
+    """The incident's values for the template. If the incident has no public page, the link leads to the
+    portal, where only contacts can sign in."""
+    if (stored := getattr(ticket, "incident", None)) is None:
+        return None
+    incident = TicketIncident.model_validate(stored)
+    in_portal = to.contact and settings.portal_url and f"{settings.portal_url}/incidents/{incident.incident}"
+    return {
+        "title": incident.title.get(to.language, ""),
+        "opened": format_instant(incident.opened_at, zone, to.language),
+        "url": incident.url.get(to.language) or in_portal or "",
+    }
 
 
 def _count_recent(connection: Connection, address: str, clock: Clock) -> int:

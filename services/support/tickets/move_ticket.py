@@ -85,6 +85,7 @@ def reassign_ticket(
         old.subject,
         new_id,
         acknowledge=old.responded_at is None and not in_help_desk and not _is_from_machine(connection, old),
+        severity_is_assumed=old.severity_is_assumed and old.status == "open",
     )
     new, _ = open_ticket(connection, opening, clock)
     for at, severity in raises:
@@ -94,7 +95,8 @@ def reassign_ticket(
     if account != old.account:
         _leave_people_behind(connection, settings, old, people, get_ticket(connection, new))
     now = clock()
-    record_event(connection, events.SeverityChanged(account, new, old.severity, now), clock)
+    if not opening.severity_is_assumed:  # otherwise the new customer's outage may have made it `down`
+        record_event(connection, events.SeverityChanged(account, new, old.severity, now), clock)
     # As of its receipt: that takes back a late credit, and tells statements and reports that it has moved.
     record_event(connection, events.TicketWithdrawn(old.account, ticket, Instant(old.received_at)), clock)
     if old.status == "closed":

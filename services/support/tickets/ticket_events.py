@@ -16,15 +16,20 @@ from garant import events
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.events.codec import decode_event
 from garant.time import MINUTE, Instant
-from services.support.subscriptions.plans import closing_time_matters
+from services.support.subscriptions.accepted_terms import accepted_terms
+from services.support.subscriptions.outages import KnownOutages, may_down_be_slower
+from services.support.subscriptions.plans import closing_time_matters, read_terms
 from services.support.tables import EVENT_OUTBOX, messages, notes, ticket_events, tickets, work_entries
 from services.support.tickets.requester import Requester
+from shared.calendar import local_date
 from shared.database import Clock, insert_missing, lock_name, next_number
 
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
 """How far ahead of ours the clock of a caller may be."""
 _EMAIL_ORIGIN = "email/"
 _StatusChange = events.TicketClosed | events.TicketReopened
+_Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketClassified
+"""These events show that staff have read a ticket, even if they change nothing."""
 
 
 class NewTicket(Struct, frozen=True):
@@ -33,7 +38,8 @@ class NewTicket(Struct, frozen=True):
     `received_at` (ms) is when the time for the first response began. `origin` says where the ticket came from
     ("email/17", "api", "zammad/4711"). `ticket` is an id of the caller's own; by default it gets the next
     number. `acknowledge`: whether the requester is told by email when the first response is due. `text`:
-    what was said; the caller adds it as the note `opening_note`.
+    what was said; the caller adds it as the note `opening_note`. `severity_is_assumed`: a person wrote
+    without naming a severity, so the ticket is `down` if its subscription has an outage.
     """
 
     requester: Requester
@@ -45,6 +51,7 @@ class NewTicket(Struct, frozen=True):
     ticket: str | None = None
     acknowledge: bool = False
     text: str | None = None
+    severity_is_assumed: bool = False
 
 
 def open_ticket(
@@ -67,12 +74,29 @@ def open_ticket(
         raise Conflict(
             f"ticket {new.ticket} exists with different content; record what changed, or use another ID"
         )
-    ticket, who = insert_ticket(connection, new), new.requester
+    who, outages = new.requester, KnownOutages(connection)
+    noted = outages.ticket_columns(who.subscription, new.received_at)
+    is_down = new.severity_is_assumed and outages.raises_tickets and noted["outage"] is not None
+    if is_down and not _may_down_be_slower(connection, new):
+        new = replace(new, severity="down")
+    ticket = insert_ticket(connection, new)
     opened = events.TicketOpened(
         who.account, who.subscription, ticket, new.severity, new.kind, Instant(new.received_at)
     )
     EVENT_OUTBOX.add(connection, opened, clock, key, ticket=opened.ticket)
+    if is_down and new.severity != "down":  # after a raise, the earlier of the two deadlines holds
+        record_event(
+            connection, events.SeverityChanged(who.account, ticket, "down", opened.received_at), clock
+        )
+    if new.severity_is_assumed or any(noted.values()):
+        update_ticket(connection, ticket, severity_is_assumed=new.severity_is_assumed, **noted)
     return ticket, True
+
+
+def _may_down_be_slower(connection: Connection, new: NewTicket) -> bool:
+    day = local_date(new.received_at, accepted_terms(connection).zone)
+    terms = read_terms(connection, new.requester.subscription or "", day)
+    return may_down_be_slower(terms.support, new.severity)
 
 
 def insert_ticket(connection: Connection, new: NewTicket) -> str:
@@ -125,6 +149,8 @@ def record_event(
         _refuse_future(event.at, clock)
     if isinstance(event, _StatusChange) and ticket.closed_at is not None and closing_time_matters(connection):
         event = _after_last_change(connection, event)
+    if ticket.severity_is_assumed and isinstance(event, _Judgement):
+        update_ticket(connection, event.ticket, severity_is_assumed=False)
     if not _apply(connection, ticket, event):
         return False
     EVENT_OUTBOX.add(connection, event, clock, key, ticket=event.ticket)

@@ -41,3 +41,4 @@ class ProfileChange(RequestBody):
     country: Annotated[_Text, _unless_empty(read_country)] = ""
     currency: Annotated[_Text, _unless_empty(read_currency)] = ""
     zone: Annotated[_Text, _unless_empty(spell_zone)] = ""
+    outage_severity: Literal["", "off"] = ""

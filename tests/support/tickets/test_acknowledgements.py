@@ -196,12 +196,13 @@ def test_our_own_address_and_an_erased_contact_get_no_acknowledgement(inbox: Inb
     assert inbox.rows(outgoing_emails) == []
 
 
-def test_a_stranger_is_told_that_no_subscription_covers_the_ticket(inbox: Inbox, log: Log) -> None:
+def test_a_stranger_gets_no_deadline_and_no_offer_of_a_subscription(inbox: Inbox, log: Log) -> None:
     inbox.receive_one(email(sender="zoe@elsewhere.example"))
     log.publish(uncovered())
     (sent,) = inbox.rows(outgoing_emails)
     assert (sent.purpose, sent.recipient) == ("uncovered", "zoe@elsewhere.example")
-    assert "aucun abonnement" in plain_text(sent)
+    assert "nous ne connaissons pas encore votre adresse" in plain_text(sent)
+    assert "abonnement" not in plain_text(sent)
     assert inbox.rows(tickets)[0].covered is False
 
 

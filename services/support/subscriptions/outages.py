@@ -1,0 +1,87 @@
+"""Which subscriptions had an outage or an incident lately, as the status service has last reported."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Any
+
+from sqlalchemy import Connection, select
+
+from garant.client.support.outages import TicketIncident, TicketOutage
+from garant.events import Severity
+from garant.terms import NEXT_BUSINESS_DAY, SupportTerms, minutes_of_allowance
+from services.support.installation.profile.store import read_profile
+from services.support.tables import recent_outages
+from shared.database import upsert
+from shared.locales.locale import LANGUAGES
+from shared.requests.support.outages import DownTarget, RecentIncident, RecentOutages
+
+
+class KnownOutages:
+    """The last report, by subscription. `raises_tickets` is the vendor's setting."""
+
+    def __init__(self, connection: Connection) -> None:
+        stored = connection.scalar(select(recent_outages.c.report))
+        report = RecentOutages.model_validate_json(stored) if stored else RecentOutages(since=0)
+        self.raises_tickets = bool(report.targets) and read_profile(connection).outage_severity != "off"
+        self._targets = defaultdict[str | None, list[DownTarget]](list)
+        self._incidents = defaultdict[str | None, list[RecentIncident]](list)
+        for target in report.targets:
+            for subscription in target.subscriptions:
+                self._targets[subscription].append(target)
+        for incident in report.incidents:
+            for subscription in incident.subscriptions:
+                self._incidents[subscription].append(incident)
+
+    def find_outage(self, subscription: str | None, at: int) -> TicketOutage | None:
+        """What was down for the subscription at `at` (ms), outside announced maintenance."""
+        down = [
+            (target, outage)
+            for target in self._targets[subscription]
+            for outage in target.outages
+            if any(start <= at < end for start, end in outage.spans)
+        ]
+        if not down:
+            return None
+        ends = [outage.ends_at for _, outage in down if outage.ends_at is not None]
+        return TicketOutage(
+            names={one: sorted({target.names.get(one, "") for target, _ in down}) for one in LANGUAGES},
+            starts_at=min(outage.starts_at for _, outage in down),
+            ends_at=max(ends) if len(ends) == len(down) else None,
+        )
+
+    def find_incident(self, subscription: str | None, at: int) -> TicketIncident | None:
+        """The incident that concerned the subscription at `at` (ms); of several, the one that began last."""
+        found = (one for one in self._incidents[subscription] if one.span[0] <= at < one.span[1])
+        latest = max(found, key=lambda incident: incident.span[0], default=None)
+        return latest.about if latest else None
+
+    def ticket_columns(self, subscription: str | None, received_at: int) -> dict[str, Any]:
+        """The columns `outage` and `incident` of a ticket."""
+        found = {
+            "outage": self.find_outage(subscription, received_at),
+            "incident": self.find_incident(subscription, received_at),
+        }
+        return {column: value and value.model_dump(mode="json") for column, value in found.items()}
+
+
+def store_outages(connection: Connection, report: RecentOutages) -> None:
+    """Replace the last report."""
+    upsert(connection, recent_outages, {"row": 1, "report": report.model_dump_json()})
+
+
+def may_down_be_slower(terms: SupportTerms | None, usual: Severity) -> bool:
+    """Whether a ticket could get a later deadline, or none, as `down` than with the `usual` severity. Nothing
+    stops a vendor from publishing such terms. Where that depends on the time of day, the answer is yes."""
+    if terms is None:
+        return False
+    if terms.out_of_hours or (usual in terms.always_open and "down" not in terms.always_open):
+        return True
+    tables = filter(None, (terms.first_response, terms.resolution))
+    pairs = ((row.down, getattr(row, usual)) for table in tables for row in (table.cloud, table.on_premises))
+    return any(
+        down in (None, NEXT_BUSINESS_DAY)
+        or minutes_of_allowance(down or "", terms) > minutes_of_allowance(other, terms)
+        for down, other in pairs
+        if other is not None
+    )

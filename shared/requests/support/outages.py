@@ -1,0 +1,70 @@
+"""The bodies about outages, and about the tickets that customers open during them."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from garant.choices import Language
+from garant.client.fields import Id
+from garant.client.support.fields import RequestTime
+from garant.client.support.outages import TicketIncident
+from shared.requests.request_body import RequestBody
+from shared.requests.support.tickets import LongText
+
+MAX_INCIDENT_TICKETS = 500
+
+
+class Downtime(RequestBody):
+    """An outage of a target from `starts_at` until `ends_at` (ms; null while it lasts). A ticket belongs to
+    it if it was received in one of the `spans`, each a start and an end, which leave out maintenance."""
+
+    starts_at: int
+    ends_at: int | None
+    spans: list[tuple[int, int]]
+
+
+class DownTarget(RequestBody):
+    """A target with its recent outages. `names` are what customers call it, by language."""
+
+    names: dict[Language, str]
+    subscriptions: list[str]
+    outages: list[Downtime]
+
+
+class RecentIncident(RequestBody):
+    """An incident. A ticket of one of the `subscriptions` belongs to it if it was received in the `span`,
+    a start and an end (ms)."""
+
+    about: TicketIncident
+    subscriptions: list[str]
+    span: tuple[int, int]
+
+
+class RecentOutages(RequestBody):
+    """All outages and incidents from `since` (ms) until now."""
+
+    since: int
+    targets: list[DownTarget] = []
+    incidents: list[RecentIncident] = []
+
+
+class IncidentTicketQuery(RequestBody):
+    """The accounts, and the time in which their tickets were received."""
+
+    accounts: list[str]
+    since: RequestTime
+    until: RequestTime
+
+
+class IncidentReply(RequestBody):
+    """One reply to several tickets."""
+
+    tickets: Annotated[list[Id], Field(min_length=1, max_length=MAX_INCIDENT_TICKETS)]
+    texts: dict[Language, LongText] = Field(
+        min_length=1,
+        description="The text by language. A ticket in another language gets the text in the vendor's "
+        "language, or else the first",
+    )
+    close: bool = False
