@@ -36,6 +36,11 @@ def show_settings(as_json: bool) -> None:
 @click.option("--colour", "--color", help="Like '#0b5fa5'.")
 @click.option("--logo", type=click.File("rb"), help="A PNG, JPEG, WebP or SVG.")
 @click.option("--no-logo", is_flag=True, help="Remove the logo.")
+@click.option(
+    "--outage-severity",
+    type=click.Choice(["on", "off"]),
+    help="Whether emails that name no severity open as down during their customer's outage.",
+)
 def set_settings(logo: BinaryIO | None, no_logo: bool, **body: str | None) -> None:
     """Change some settings. An empty value unsets one."""
     content = logo.read(MAX_LOGO_BYTES + 1) if logo else b""
@@ -44,6 +49,8 @@ def set_settings(logo: BinaryIO | None, no_logo: bool, **body: str | None) -> No
     if logo or no_logo:
         body["logo_file"] = b64encode(content).decode()
     body["language"] = body["language"] and LANGUAGES.convert(body["language"], None, None)
+    if body["outage_severity"] == "on":
+        body["outage_severity"] = ""
     saved = dict(SUPPORT.call(UPDATE_PROFILE, body=body))
     print_fields(saved)
     if body["country"] and (unset := [one for one in ("currency", "zone", "language") if not saved[one]]):

@@ -41,6 +41,7 @@ from services.status.history.snapshot import open_projection, restore_exclusions
 from services.status.history.turns import PublishingTurns
 from services.status.impact.api import impact_routes
 from services.status.impact.portal_api import own_incident_routes
+from services.status.impact.report_outages import report_outages
 from services.status.locations.location_view import LocationViews
 from services.status.locations.receiver_marker import keep_receiver_marker
 from services.status.locations.routes import location_routes
@@ -167,6 +168,9 @@ async def _run(
             found.append("the database does not answer: see GARANT_STATUS_DATABASE_URL")
         return [*found, writer.failure] if writer.failure else found
 
+    def is_up_to_date() -> bool:
+        return consumer.caught_up and projection.consumed_until is None
+
     def lacks_page() -> list[str]:
         return [] if writer.has_page else problems() or ["the first page is being written"]
 
@@ -280,13 +284,7 @@ async def _run(
         "dispatcher": partial(dispatcher.run, lambda: writer.complete_site, settings.gather_s),
         "notifications": partial(deliver_notifications, engine, support, clock),
         "customer posts": partial(deliver_customer_posts, engine, support, replica),
-        "alerts": partial(
-            despite_faults,
-            "alerts",
-            alerts.run,
-            lambda: consumer.caught_up and projection.consumed_until is None,
-            settings.gather_s,
-        ),
+        "alerts": partial(despite_faults, "alerts", alerts.run, is_up_to_date, settings.gather_s),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
         "conditions": partial(despite_faults, "conditions", rounds.run),
         "activity": partial(despite_faults, "activity", record_published, engine, kafka, clock),
@@ -304,6 +302,9 @@ async def _run(
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),
+        "outages": despite_faults(
+            "outages", report_outages, projection, written, replica, support, is_up_to_date, clock
+        ),
         "report": keep_report_ready(report, clock),
         "receiver": despite_faults("receiver", keep_receiver_marker, home, consumer, projection),
         "writer": writer.run(partial(heartbeat.beat, "writer")),

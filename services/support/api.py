@@ -29,6 +29,7 @@ from services.support.notifications.api import notification_routes, statement_ro
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
+from services.support.tickets.api.outages import outage_routes
 from services.support.tickets.api.portal import portal_ticket_routes
 from services.support.tickets.api.reply_templates import reply_template_routes
 from services.support.tickets.api.tickets import ticket_routes
@@ -90,6 +91,7 @@ def build_api(
     add_conditions(api, watch_conditions(engine, settings, clock, ready, mailbox or MailboxState()))
     with_files = MAX_BODY_BYTES + settings.max_attachment_bytes * 3 // 2  # base64 adds a third
     larger = {"/tickets(/[^/]+/(response|notes))?": with_files, "/profile": 2 * MAX_LOGO_BYTES}
+    larger["/outages"] = 10 * MAX_BODY_BYTES  # it may name every subscription for each of its targets
     guard_bodies(api, TOKEN, token, {PATH: BODY_BYTES}, larger)
     api.description, api.openapi_tags = _DESCRIPTION, _TAGS
     needs_token = guarded(TOKEN, token)
@@ -97,6 +99,7 @@ def build_api(
         batch_routes(api),
         ticket_routes(engine, settings, clock),
         attachment_routes(engine, settings),
+        outage_routes(engine, settings, clock),
         worklist_routes(engine, clock),
         message_routes(engine, settings, clock),
         quarantine_routes(engine, settings, clock),

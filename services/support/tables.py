@@ -235,8 +235,8 @@ came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0:
 `assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now.
 `without_support`: `covered` is false only because the terms promise this ticket no response time.
 `resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline.
-`severity_is_assumed`: a person's email named no severity, and staff have not answered or classified the
-ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, both as of the ticket's receipt."""
+`severity_is_assumed`: it is the default, because a person's email named none, and staff have not answered or
+classified the ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, as of its receipt."""
 
 recent_outages = Table(
     "recent_outages",

@@ -34,6 +34,7 @@ BETWEEN_SERVICES = {
     *("POST /statement-emails", "POST /statement-corrections", "POST /credit-emails", "PUT /staff/{}"),
     *("POST /notifications/customers", "POST /notifications/opt-outs", "DELETE /incident-emails/{}"),
     *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups", "POST /backups/failure"),
+    "PUT /outages",
 }
 
 

@@ -7,7 +7,7 @@ from typing import Literal
 from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
-from garant.client.fields import MoneyText, TimeText
+from garant.client.fields import MoneyText, Time, TimeText
 
 Impact = Literal["none", "minor", "major", "critical"]
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
@@ -72,6 +72,9 @@ class AffectedCustomer(Answer):
 class IncidentImpact(Answer):
     outages: list[IncidentOutage] = Field(description="The oldest first")
     customers: list[AffectedCustomer] | None = Field(description="Null while they are not known")
+    tickets_since: Time | None = Field(
+        default=None, description="From when the customers' tickets may be about the incident"
+    )
 
 
 class CreditShare(Answer):

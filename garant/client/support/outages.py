@@ -5,6 +5,7 @@ from __future__ import annotations
 from types import NoneType
 from typing import Literal
 
+from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
@@ -13,7 +14,7 @@ from garant.client.fields import Time
 class TicketOutage(Answer):
     """What was down for a subscription at some time, according to the probes."""
 
-    names: dict[str, list[str]] = Field(description="The names of the components or targets, by language")
+    names: dict[Language, list[str]] = Field(description="The names of the components or targets, by language")
     starts_at: Time
     ends_at: Time | None = Field(description="Null while something is still down")
 
@@ -22,8 +23,8 @@ class TicketIncident(Answer):
     """The incident that concerned a subscription at some time."""
 
     incident: str
-    title: dict[str, str] = Field(description="By language")
-    url: dict[str, str] = Field(description="Its public page by language; empty if it has none")
+    title: dict[Language, str] = Field(description="By language")
+    url: dict[Language, str] = Field(description="Its public page by language; empty if it has none")
     opened_at: Time
 
 
@@ -39,7 +40,7 @@ class IncidentTicket(Answer):
     received_at: Time
     due_at: Time | None
     responded_at: Time | None
-    is_closed: bool
+    status: str = Field(description="open or closed")
     obstacle: Literal["help_desk", "no_recipient"] | None = Field(
         description="Why no reply can be sent from here; null if one can"
     )
@@ -50,6 +51,7 @@ class IncidentTickets(Answer):
 
     tickets: list[IncidentTicket]
     count: int
+    now: Time
 
 
 class SentReplies(Answer):
@@ -57,7 +59,8 @@ class SentReplies(Answer):
 
     answered: list[str] = Field(description="The tickets that have the reply now")
     skipped: list[str] = Field(
-        description="The tickets that were withdrawn, belong to a help desk, or have no recipient"
+        description="The tickets that were withdrawn or moved, belong to a help desk, have no recipient, or "
+        "were answered by somebody else after `seen_at`"
     )
 
 

@@ -9,6 +9,7 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
 from garant.client.support.inbox import Attachment
+from garant.client.support.outages import TicketOutage
 from garant.client.support.profile import Brand, SeverityTexts
 
 
@@ -95,6 +96,11 @@ class OwnTickets(Answer):
         default={},
         description="Maps each of the account's active subscriptions to its plan, or to null if it has no "
         "plan",
+    )
+    outages: dict[str, TicketOutage] = Field(
+        default={},
+        description="What is down now, by subscription, so that the form for a new ticket can propose the "
+        "severity down",
     )
 
 

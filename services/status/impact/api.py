@@ -18,7 +18,7 @@ from services.status.impact.cost import CostCache
 from services.status.impact.outages import find_outages
 from services.status.incidents.api import IncidentId
 from services.status.incidents.customers import find_affected, incident_targets
-from services.status.incidents.outage_rule import NEAR_MS
+from services.status.incidents.outage_rule import NEAR_MS, tickets_since
 from services.status.incidents.store import all_incidents_since, find_incident
 from services.status.site.model import Incident
 from services.status.targets.target_view import TargetViews
@@ -57,11 +57,14 @@ def impact_routes(
         own = [outage for outage in outages if outage.is_included]
         targets = incident_targets(projection.config, found)
         targets = None if targets is None else targets.union(outage.target for outage in own)
-        start = min([found.opened_at, *(parse_instant(outage.starts_at) for outage in own)])
+        starts = [parse_instant(outage.starts_at) for outage in own]
+        start = min([found.opened_at, *starts])
         with suppress(Unavailable):
             end = found.resolved_at or clock()
             customers = await asyncio.to_thread(_list_customers, replica, targets, start, end)
-        return IncidentImpact(outages=outages, customers=customers)
+        return IncidentImpact(
+            outages=outages, customers=customers, tickets_since=tickets_since(found, starts)
+        )
 
     @routes.get("/incidents/{incident}/cost")
     async def show_cost(incident: IncidentId) -> list[CreditShare]:

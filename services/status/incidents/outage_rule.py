@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from garant.time import HOUR
+from garant.time import HOUR, MINUTE
 from services.sla.projections.measures.timeline import NEVER
 from services.status.site.model import ComponentOutage, Incident
 
 NEAR_MS = HOUR
 """A short outage is often over before staff have written about it."""
+MAX_UNNOTICED_MS = 5 * MINUTE
+"""An outage is dated from the first failed probe, but a customer can notice it up to one probing interval
+earlier. Of a longer interval, only this much counts."""
 
 
 def belongs_to(
@@ -35,3 +38,11 @@ def belongs_to(
         until = min(until, incident.opened_at + NEAR_MS)
     is_named = not is_notice if named is None else outage.component in named
     return is_named and outage.starts_at <= until and ends_at >= incident.opened_at - lead_ms
+
+
+def tickets_since(incident: Incident, outage_starts: Collection[int]) -> int:
+    """From when (ms) a customer's ticket may be about the incident, given the starts of its outages. If no
+    probe noticed the incident, staff have often learnt of it from the tickets of the hour before."""
+    if not outage_starts:
+        return incident.opened_at - NEAR_MS
+    return min(incident.opened_at, min(outage_starts) - MAX_UNNOTICED_MS)

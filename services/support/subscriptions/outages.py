@@ -51,10 +51,10 @@ class KnownOutages:
         )
 
     def find_incident(self, subscription: str | None, at: int) -> TicketIncident | None:
-        """The incident that concerned the subscription at `at` (ms); of several, the one that began last."""
-        found = (one for one in self._incidents[subscription] if one.span[0] <= at < one.span[1])
-        latest = max(found, key=lambda incident: incident.span[0], default=None)
-        return latest.about if latest else None
+        """The incident that concerned the subscription at `at` (ms). Of several, it is the newest one that
+        was open then, or else the one that was opened next."""
+        found = (one.about for one in self._incidents[subscription] if one.span[0] <= at < one.span[1])
+        return min(found, key=lambda one: (one.opened_at > at, abs(one.opened_at - at)), default=None)
 
     def ticket_columns(self, subscription: str | None, received_at: int) -> dict[str, Any]:
         """The columns `outage` and `incident` of a ticket."""

@@ -89,7 +89,9 @@ def open_ticket(
             connection, events.SeverityChanged(who.account, ticket, "down", opened.received_at), clock
         )
     if new.severity_is_assumed or any(noted.values()):
-        update_ticket(connection, ticket, severity_is_assumed=new.severity_is_assumed, **noted)
+        update_ticket(
+            connection, ticket, severity_is_assumed=new.severity_is_assumed and not is_down, **noted
+        )
     return ticket, True
 
 

@@ -46,8 +46,8 @@ class RecentOutages(RequestBody):
     """All outages and incidents from `since` (ms) until now."""
 
     since: int
-    targets: list[DownTarget] = []
-    incidents: list[RecentIncident] = []
+    targets: list[DownTarget] = Field(default=[])
+    incidents: list[RecentIncident] = Field(default=[])
 
 
 class IncidentTicketQuery(RequestBody):
@@ -63,8 +63,10 @@ class IncidentReply(RequestBody):
 
     tickets: Annotated[list[Id], Field(min_length=1, max_length=MAX_INCIDENT_TICKETS)]
     texts: dict[Language, LongText] = Field(
-        min_length=1,
-        description="The text by language. A ticket in another language gets the text in the vendor's "
-        "language, or else the first",
+        min_length=1, description="The text by language. A ticket in another language gets the first text"
     )
     close: bool = False
+    seen_at: RequestTime | None = Field(
+        default=None,
+        description="When the tickets were listed. One that a colleague answered later is skipped",
+    )

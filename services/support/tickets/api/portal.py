@@ -7,11 +7,13 @@ ticket is answered like one that does not exist, and so is one that was withdraw
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row, select
 
+from garant.client.support.outages import TicketOutage
 from garant.client.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
 from garant.errors import NotFound
 from services.support.email.reading.attachments import download_attachment
@@ -23,6 +25,7 @@ from services.support.inbox.portal_tickets import can_open_tickets, open_portal_
 from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
+from services.support.subscriptions.outages import KnownOutages
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
@@ -58,7 +61,8 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
             plans = read_active_plans(connection, settings, account, clock())
             can_open = can_open_tickets(settings, read_profile(connection), account)
             write_to = _explain_how_to_write(connection, settings, clock())
-        form = {"can_open": can_open, "subscriptions": plans}
+            outages = _find_outages(connection, plans, clock()) if can_open else {}
+        form = {"can_open": can_open, "subscriptions": plans, "outages": outages}
         following = rows[page.limit - 1].number if len(rows) > page.limit else None
         return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to, **form})
 
@@ -100,6 +104,12 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
         raise NotFound("no such email")
 
     return routes
+
+
+def _find_outages(connection: Connection, subscriptions: Iterable[str], now: int) -> dict[str, TicketOutage]:
+    known = KnownOutages(connection)
+    found = {one: known.find_outage(one, now) for one in subscriptions if known.raises_tickets}
+    return {subscription: outage for subscription, outage in found.items() if outage}
 
 
 def _explain_how_to_write(connection: Connection, settings: SupportSettings, now: int) -> HowToWrite:

@@ -1,0 +1,183 @@
+"""Tells support which subscriptions have had an outage or an incident within the last day, so that their
+tickets can know of it. Each report is complete and replaces the one before, so every instance may send it."""
+
+from __future__ import annotations
+
+import asyncio
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import groupby
+
+from garant.client.support.outages import PUT_OUTAGES, TicketIncident
+from garant.errors import Unavailable
+from garant.time import DAY, MINUTE, SECOND
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.measures.timeline import NEVER, Timeline
+from services.status.history.projection import PageProjection, ProjectionState
+from services.status.incidents.customers import find_affected, incident_targets
+from services.status.incidents.outage_rule import MAX_UNNOTICED_MS, NEAR_MS, belongs_to, tickets_since
+from services.status.runtime.pauses import with_pauses
+from services.status.site.config import PageConfig
+from services.status.site.model import ComponentOutage, Incident, in_every_language
+from services.status.targets.target_name import name_of_target
+from services.status.writing.text_watcher import TextWatcher
+from shared.clock import Clock
+from shared.locales.locale import LANGUAGES
+from shared.requests.support.outages import DownTarget, Downtime, RecentIncident, RecentOutages
+from shared.web.handover import keep_handing_over
+from shared.web.support_client import SupportAway, SupportClient
+
+_LOOK_EVERY_S = 1.0
+_RETRY_S = 5.0
+_TRUSTED_MS = 5 * MINUTE
+"""A report is repeated every minute, and vouches for this much of the future. So if this service stops during
+an outage, support does not take the target to be down for ever."""
+_MAX_OUTAGES = 20
+"""How many outages of a target that keeps failing are reported."""
+
+
+async def report_outages(
+    projection: PageProjection,
+    written: TextWatcher,
+    replica: JournalReplica,
+    support: SupportClient,
+    is_up_to_date: Callable[[], bool],
+    clock: Clock,
+) -> None:
+    """Reports each change until it is cancelled. It must run in the projection's thread."""
+    seen: object = None
+    reported: object = None
+
+    async def send() -> None:
+        nonlocal seen, reported
+        now, state, texts = clock(), projection.state, written.texts
+        minute = now - now % MINUTE
+        version = minute, sum(state.positions.values()), texts
+        if version == seen or not is_up_to_date():
+            return
+        outages = {target: found async for target, found in with_pauses(_find_all(state, minute)) if found}
+        incidents = [
+            incident
+            for incident in (*texts.incidents, *texts.private_incidents)
+            if (incident.resolved_at or NEVER) > minute - DAY
+        ]
+        news = (minute, outages, incidents) if outages or incidents else "nothing"
+        if news != reported:
+            try:
+                report = await asyncio.to_thread(_describe, projection, replica, outages, incidents, now)
+            except Unavailable:
+                return
+            if await support.call(PUT_OUTAGES, body=report.model_dump(mode="json")) is not None:
+                raise SupportAway("support cannot read the report; run the same release of both services")
+        seen, reported = version, news
+
+    await keep_handing_over(
+        "status.outages", send, lambda: None, lambda: asyncio.sleep(_LOOK_EVERY_S), _RETRY_S
+    )
+
+
+def _find_all(state: ProjectionState, now: int) -> Iterator[tuple[str, list[Downtime]]]:
+    for target, history in list(state.targets.items()):
+        line = history.timeline
+        if line.states and (line.states[-1] == "down" or line.changed_at[-1] > now - DAY):
+            configured = state.configured.get(target)
+            settings = configured.event if configured else state.declared.get(target)
+            yield target, find_downtime(line, settings.interval_s * SECOND if settings else 0, now)
+
+
+def find_downtime(line: Timeline, interval_ms: int, now: int) -> list[Downtime]:
+    """The outages that probes have measured within the day before `now` (ms), for a target that is probed
+    every `interval_ms`. What staff have corrected or imported is no outage here."""
+    first = max(bisect_right(line.changed_at, now - DAY) - 1, 0)
+    while first and line.states[first - 1] == "down":
+        first -= 1
+    states = zip(line.changed_at[first:], line.states[first:], strict=True)
+    changes = [next(same) for _, same in groupby(states, lambda change: change[1])]
+    last_end = None if line.observed_until > now - REPORT_OVERDUE_MS else line.observed_until
+    ends = [*(at for at, _ in changes[1:]), last_end]
+    down = [(start, end) for (start, state), end in zip(changes, ends, strict=False) if state == "down"]
+    lead_ms = min(interval_ms, MAX_UNNOTICED_MS)
+    return [
+        Downtime(
+            starts_at=start,
+            ends_at=end,
+            spans=_without_maintenance(line, start - lead_ms, end or now + _TRUSTED_MS, start),
+        )
+        for start, end in down[-_MAX_OUTAGES:]
+        if (end or NEVER) > now - DAY
+    ]
+
+
+def _without_maintenance(line: Timeline, start: int, end: int, down_at: int) -> list[tuple[int, int]]:
+    """The parts of the time from `start` to `end` that lie outside announced maintenance. If the target went
+    down during maintenance, at `down_at`, the time before that maintenance is left out too."""
+    spans = []
+    for window in sorted(line.maintenance.values(), key=lambda window: window.starts_at):
+        until = min(window.ends_at, window.cancelled_at or NEVER)
+        if max(start, window.starts_at) < min(end, until):
+            if max(start, down_at) < window.starts_at:
+                spans.append((start, window.starts_at))
+            start = until
+    return [*spans, (start, end)] if start < end else spans
+
+
+def _describe(
+    projection: PageProjection,
+    replica: JournalReplica,
+    outages: Mapping[str, list[Downtime]],
+    incidents: Sequence[Incident],
+    now: int,
+) -> RecentOutages:
+    """Adds names and subscriptions. Raises Unavailable while customers' figures are not ready."""
+    config, users = projection.config, defaultdict[str | None, list[str]](list)
+    for affected in find_affected(replica, None, now, now) if outages or incidents else ():
+        for target in (None, *affected.targets):  # None stands for "everything"
+            users[target].append(affected.subscription)
+    public = {target: one.name for one in reversed(config.components) for target in one.targets}
+    targets = [
+        DownTarget(
+            names=in_every_language(
+                public.get(target) or {"en": name_of_target(projection.state, target) or target}
+            ),
+            subscriptions=users[target],
+            outages=found,
+        )
+        for target, found in outages.items()
+        if users[target]
+    ]
+    described = [_describe_incident(config, incident, outages, users, now) for incident in incidents]
+    return RecentOutages(since=now - DAY, targets=targets, incidents=described)
+
+
+def _describe_incident(
+    config: PageConfig,
+    incident: Incident,
+    outages: Mapping[str, list[Downtime]],
+    users: Mapping[str | None, list[str]],
+    now: int,
+) -> RecentIncident:
+    named = incident_targets(config, incident)
+    own = [
+        (target, outage.starts_at)
+        for target, found in outages.items()
+        for outage in found
+        if belongs_to(incident, named, ComponentOutage("", target, outage.starts_at, outage.ends_at, 0))
+    ]
+    targets = {None} if named is None else named.union(target for target, _ in own)
+    until = incident.resolved_at or now + _TRUSTED_MS
+    if incident.impact == "none" and not own:  # a mere notice can stay open for weeks
+        until = min(until, incident.opened_at + NEAR_MS)
+    languages = LANGUAGES if config.url and not incident.is_private else ()
+    about = TicketIncident(
+        incident=incident.id,
+        title=in_every_language(incident.title),
+        url={language: f"{config.url}/{language}/incidents/{incident.id}/" for language in languages},
+        opened_at=incident.opened_at,
+    )
+    return RecentIncident(
+        about=about,
+        subscriptions=sorted({subscription for target in targets for subscription in users.get(target, ())}),
+        span=(tickets_since(incident, [start for _, start in own]), until),
+    )

@@ -1,0 +1,46 @@
+"""The routes about outages, and about the tickets that customers open during them."""
+
+from __future__ import annotations
+
+from fastapi import APIRouter, Response
+from sqlalchemy import Engine
+
+from garant.client.support.outages import IncidentTickets, SentReplies
+from garant.errors import InvalidRequest, NotFound
+from services.support.settings import SupportSettings
+from services.support.tickets.outage_tickets import list_incident_tickets, note_outages, send_incident_reply
+from shared.database import Clock, read_transaction, write_transaction
+from shared.requests.support.outages import IncidentReply, IncidentTicketQuery, RecentOutages
+
+
+def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes that the status service and an incident's page call."""
+    routes = APIRouter(tags=["tickets"])
+
+    @routes.put("/outages", status_code=204, response_class=Response)
+    def put_outages(body: RecentOutages) -> None:
+        """Replace what support knows of recent outages and incidents. The status service calls this."""
+        with write_transaction(engine) as connection:
+            note_outages(connection, body, clock)
+
+    @routes.post("/incident-tickets/search")
+    def search(body: IncidentTicketQuery) -> IncidentTickets:
+        """The tickets that some accounts opened within some time, each with its first lines."""
+        with read_transaction(engine) as connection:
+            return list_incident_tickets(connection, settings, body, clock())
+
+    @routes.post("/incident-tickets/replies")
+    def reply(body: IncidentReply) -> SentReplies:
+        """Answer several tickets, each in its own thread. It counts as their first response, and unclassified
+        ones become `global`. The request can be repeated: a ticket gets the same text only once."""
+        sent = SentReplies(answered=[], skipped=[])
+        for ticket in dict.fromkeys(body.tickets):
+            try:
+                with write_transaction(engine) as connection:  # one each, so that new emails need not wait
+                    send_incident_reply(connection, settings, ticket, body, clock)
+                sent.answered.append(ticket)
+            except (InvalidRequest, NotFound):
+                sent.skipped.append(ticket)
+        return sent
+
+    return routes
