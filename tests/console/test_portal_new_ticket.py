@@ -139,3 +139,17 @@ def test_customers_see_and_write_the_names_of_the_terms_in_force(services, porta
     assert "Nobody can work." in staff.get("/tickets/new").text
     assert f"<code>[{name}]</code>" in portal.get("/tickets").text
     assert "[P1 <i>{0}]" in parse_email(inbox.rows(outgoing_emails)[-1].data).text
+
+
+def test_during_an_outage_the_form_proposes_down_unless_the_vendor_has_switched_that_off(services, portal):
+    now = services.clock.now
+    outage = {"starts_at": now - MINUTE, "ends_at": None, "spans": [[now - MINUTE, now + MINUTE]]}
+    target = {"names": {"en": "Shop <b>"}, "subscriptions": ["S-3"], "outages": [outage]}
+    assert " selected>Application down" not in portal.get("/tickets/new").text
+    SUPPORT.request("PUT", "/outages", {"since": now - HOUR, "targets": [target]})
+    page = portal.get("/tickets/new").text
+    assert "We are aware of an outage: Shop &lt;b&gt;" in page
+    assert '<option value="down" selected>' in page
+    assert '<option value="S-3" selected>' in page
+    SUPPORT.request("PATCH", "/profile", {"outage_severity": "off"})
+    assert '<option value="down" selected>' not in portal.get("/tickets/new").text

@@ -77,6 +77,9 @@ def save(request: StaffRequest) -> Response:
     if not (offered := [one for one in LANGUAGES if f"offer-{one}" in form.values]):
         form.refuse("languages", "languages_choose")
     body["languages"] = ",".join(offered) if len(offered) < len(LANGUAGES) else ""
+    if "outage_severity_before" in form.values:  # only a change is sent: an older support service lacks it
+        chosen = "" if "outage_severity" in form.values else "off"
+        body |= {"outage_severity": chosen} if chosen != form.values["outage_severity_before"] else {}
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
         body["logo_file"] = b64encode(logo or b"").decode()
     if logo is not None and not 0 < len(logo) <= MAX_LOGO_BYTES:

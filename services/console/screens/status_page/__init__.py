@@ -5,6 +5,7 @@ The modules are imported in the order in which their addresses count.
 
 from services.console.screens.status_page import (
     incident_edits,
+    incident_tickets,
     incidents,
     maintenance,
     overview,
@@ -13,4 +14,13 @@ from services.console.screens.status_page import (
 )
 from services.console.screens.status_page.screen import SCREEN
 
-__all__ = ["SCREEN", "incident_edits", "incidents", "maintenance", "overview", "preview", "subscribers"]
+__all__ = [
+    "SCREEN",
+    "incident_edits",
+    "incident_tickets",
+    "incidents",
+    "maintenance",
+    "overview",
+    "preview",
+    "subscribers",
+]

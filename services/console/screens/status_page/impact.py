@@ -17,11 +17,13 @@ from garant.client.status.incidents import (
     GET_INCIDENT_IMPACT,
     AffectedCustomer,
     CreditShare,
+    IncidentImpact,
     IncidentOutage,
     IncidentResponse,
 )
 from garant.client.status.locations import LIST_UNCONFIRMED_OUTAGES, UnconfirmedOutage
 from garant.client.support.notifications import GET_INCIDENT_EMAILS, ToldContact
+from garant.client.support.outages import SEARCH_INCIDENT_TICKETS, IncidentTickets
 from garant.time import DAY, MINUTE, format_instant, parse_instant
 from services.console.screens.status_page.screen import address_of, pick
 from services.console.staff.request import RequestContext
@@ -62,6 +64,7 @@ def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str
     )
     impact = request.start(lambda: call_if_offered(request.status, GET_INCIDENT_IMPACT, id))()
     outages = [outage for outage in (impact.outages if impact else ()) if outage.is_included]
+    asked_tickets = request.start(lambda: _read_tickets(request, incident, impact))
     unconfirmed = _read_unconfirmed(request, outages)
     emails, credits = asked_emails(), asked_credits()
     emails_of, credits_of = defaultdict(list), defaultdict(list)
@@ -93,11 +96,27 @@ def read_impact(request: RequestContext, incident: IncidentResponse) -> dict[str
         "unconfirmed_outages": unconfirmed,
         "customers": rows,
         "sent": sent,
+        "tickets": asked_tickets(),
         "cost": None if credits is None else _sum_cost(credits),
         "is_expected": any(credit.is_expected for credit in credits or ()),
         "goodwill": _link_goodwill(request, incident, outages, rows or []),
         "is_waiting": is_recent or (impact and credits is None),
     }
+
+
+def _read_tickets(
+    request: RequestContext, incident: IncidentResponse, impact: IncidentImpact | None
+) -> IncidentTickets | None:
+    """The affected customers' tickets, until a day after the incident: people ask about a night's outage in
+    the morning."""
+    if impact is None or not impact.customers or impact.tickets_since is None or incident.withdrawn_at:
+        return None
+    end = parse_instant(incident.resolved_at) if incident.resolved_at else request.now
+    times = {"since": format_instant(impact.tickets_since), "until": format_instant(end + DAY)}
+    body = {"accounts": [customer.account for customer in impact.customers], **times}
+    found = call_if_offered(request.support, SEARCH_INCIDENT_TICKETS, body=body)
+    request.customers.read_names(ticket.account for ticket in (found.tickets if found else ()))
+    return found
 
 
 def _read_credits(request: RequestContext, incident: str) -> list[CreditShare] | None:
