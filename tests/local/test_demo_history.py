@@ -101,6 +101,9 @@ def test_a_new_installation_starts_with_a_history_and_creates_it_once(
 def _check_history(garant: Garant) -> None:
     tickets = SUPPORT.get("/tickets", limit=100)
     assert {ticket["status"] for ticket in tickets} == {"open", "closed", "withdrawn"}
+    (in_incident,) = SUPPORT.get("/tickets", q="officina apre")
+    shown = SUPPORT.get(f"/tickets/{in_incident['ticket']}")
+    assert (shown["outage"]["names"]["it"], bool(shown["incident"])) == (["Cloud Genève"], True)
     assert {ticket["language"] for ticket in tickets} == {"de", "fr", "it", "en"}
     assert len(SUPPORT.get("/quarantine")) == 2
     (held,) = BILLING.get("/held")

@@ -12,6 +12,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import click
+from msgspec.structs import asdict
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
 from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
@@ -32,14 +33,16 @@ from cli.local.demo.ticket_history import create_tickets
 from cli.local.demo.wait import DemoFailed, wait_until
 from cli.local.find_broker import find_kafka
 from cli.local.settings import LocalSettings
+from garant.choices import LANGUAGES
 from garant.client import BILLING, STATUS, SUPPORT
 from garant.client.billing.credits import GIVE_GOODWILL, LIST_SUBSCRIPTION_CREDITS
 from garant.client.billing.customers import PUT_CUSTOMER
 from garant.client.billing.subscriptions import LIST_SUBSCRIPTIONS
-from garant.client.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT, WRITE_POST_MORTEM
+from garant.client.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT, WRITE_POST_MORTEM, IncidentResponse
 from garant.client.status.maintenance import PLAN_MAINTENANCE
 from garant.client.status.targets import CORRECT_DOWNTIME, EXCLUDE_DOWNTIME, GET_TARGET
 from garant.client.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
+from garant.client.support.outages import PUT_OUTAGES
 from garant.client.support.tickets import LIST_TICKETS
 from garant.events import Event, TargetsObserved, TargetStateChanged
 from garant.home import home_folder
@@ -101,7 +104,7 @@ def create_history(now_ms: int) -> None:
         _WAIT_S,
     )
     issue_invoices(billing, billing_settings.rules, customers, outages, now_ms)
-    _handle_incident(outages)
+    _handle_incident(outages, customers)
     earn_credit(claimed, _WAIT_S)
     click.echo(f"created {HISTORY_DAYS} days of {len(customers)} customers")
 
@@ -120,7 +123,7 @@ def _known_accounts() -> set[str]:
     return {row.account for row in SUPPORT.read_all(LIST_ACCOUNTS) if row.subscriptions}
 
 
-def _handle_incident(outages: dict[str, Outage]) -> None:
+def _handle_incident(outages: dict[str, Outage], customers: Sequence[Customer]) -> None:
     """Writes an incident that its customers are told of, and the decisions that followed it."""
     incident = read_bundled(_STATUS_PAGE)["incident"]
     target, excluded = incident["down"], incident["exclusion"]
@@ -134,6 +137,7 @@ def _handle_incident(outages: dict[str, Outage]) -> None:
     ]
     opening = {"title": incident["title"], "impact": "critical", "components": [target], **updates[0]}
     opened = call_as_olga(OPEN_INCIDENT, body=opening)
+    _tell_support(opened, target, outages[target], customers)
     for update in updates[1:]:
         call_as_olga(UPDATE_INCIDENT, opened.incident, body=update)
     post_mortem = {"text": incident["post_mortem"], "notify_customers": True}
@@ -142,6 +146,25 @@ def _handle_incident(outages: dict[str, Outage]) -> None:
     call_as_olga(EXCLUDE_DOWNTIME, target, body=excluded | times)
     goodwill = {"goodwill": opened.incident, "at": after(0), "author": "bruno", **incident["goodwill"]}
     BILLING.call(GIVE_GOODWILL, body=goodwill)
+
+
+def _tell_support(
+    incident: IncidentResponse, target: str, outage: Outage, customers: Sequence[Customer]
+) -> None:
+    """Lets the tickets of that day show the outage and the incident. The status service reports only those of
+    the last day."""
+    name = next(server.name for server in SERVERS if server.target == target)
+    users = {"subscriptions": [one.account for one in customers if one.subscription.target == target]}
+    span = outage.starts_at, outage.ends_at
+    down = {"names": dict.fromkeys(LANGUAGES, name), "outages": [asdict(outage) | {"spans": [span]}]}
+    about = {
+        "incident": incident.incident,
+        "title": incident.title,
+        "opened_at": incident.opened_at,
+        "url": {},
+    }
+    report = {"targets": [down | users], "incidents": [{"about": about, "span": span} | users]}
+    SUPPORT.call(PUT_OUTAGES, body={"since": outage.starts_at, **report})
 
 
 def _plan_maintenance(now_ms: int) -> None:

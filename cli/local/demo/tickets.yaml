@@ -94,6 +94,24 @@
 
         Oui, le serveur de Genève est en panne. Nos collègues y travaillent, je vous écris dès que c’est réparé.
   state: closed
+- from: fabio.pedrazzini
+  down: cloud-geneva
+  after: 36
+  subject: Il programma non si apre
+  severity: down
+  kind: global
+  text: |
+    Buongiorno, da stamattina il programma non si apre su nessun computer dell’officina. Dipende da noi?
+
+    Fabio Pedrazzini
+  thread:
+    - after: 9
+      by: anna
+      text: |
+        Buongiorno,
+
+        no, il nostro server di Ginevra è guasto. Ci stiamo lavorando, e Le scriviamo appena tutto funziona di nuovo.
+  state: closed
 - from: chiara.bernasconi
   days: 58
   time: "10:25"
