@@ -13,8 +13,10 @@ from garant.client import BILLING, SUPPORT
 from garant.client.billing.customer_emails import GET_CUSTOMER_EMAILS, SWITCH_CUSTOMER_EMAILS
 from garant.client.billing.customers import DELETE_CUSTOMER, GET_CUSTOMER, LIST_CUSTOMERS, PUT_CUSTOMER
 from garant.client.billing.statements import DISMISS_CORRECTIONS, LIST_OUTDATED_STATEMENTS, SEND_CORRECTIONS
+from garant.client.support.contacts import GET_DOMAINS, REMOVE_DOMAIN
 from garant.client.support.notifications import ERASE_INVOICE_EMAILS
 from services.billing.invoices.documents.printable import PRINTED_AS
+from shared.web.refusals import ignore_refusal
 
 app = click.Group(help="Manage the billing details of your customers.")
 
@@ -137,9 +139,12 @@ def switch_emails(author: str, as_json: bool, **wanted: str | None) -> None:
 def forget_customer(account: str) -> None:
     """Erase the billing details of an account.
 
-    The emails with its invoices and statements are erased, too. Issued invoices keep the address that is on
-    them, and the outbox says when each email was sent.
+    Its email domains and the emails with its invoices and statements are erased, too. Issued invoices keep
+    the address that is on them, and the outbox says when each email was sent.
     """
     BILLING.call(DELETE_CUSTOMER, account)
     SUPPORT.call(ERASE_INVOICE_EMAILS, account)
+    with ignore_refusal(404):  # an older support service has no domains
+        for domain in SUPPORT.call(GET_DOMAINS, account).added:
+            SUPPORT.call(REMOVE_DOMAIN, account, domain)
     click.echo(f"forgotten: {account}")

@@ -54,6 +54,8 @@ _CAUSES = {
     "account.address_erased": ["POST /address-erasures"],
     "account.emails_erased": ["DELETE /accounts/{}/invoice-emails"],
     "account.contacts_imported": ["POST /contact-imports"],
+    "account.domain_added": ["POST /accounts/{}/domains"],
+    "account.domain_removed": ["DELETE /accounts/{}/domains/{}"],
     "customer_emails.switched": ["PUT /customer-emails"],
     "statement.corrected": ["POST /customer-emails/outdated-statements/send"],
     "statement.dismissed": ["POST /customer-emails/outdated-statements/dismiss"],

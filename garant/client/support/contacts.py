@@ -11,6 +11,9 @@ from garant.choices import Language
 from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 
+NO_CUSTOMER = "unknown"
+"""The account of a ticket that belongs to no customer."""
+
 
 @dataclass(frozen=True)
 class Contact:
@@ -52,6 +55,28 @@ class Account(Answer):
     )
     subscriptions: list[str] = Field(description="The ids of the account's subscriptions that have not ended")
     open_tickets: int
+
+
+class CustomerDomain(Answer):
+    """An email domain of a customer, in lower-case ASCII."""
+
+    account: str
+    domain: str
+
+
+class CustomerDomains(Answer):
+    """The email domains of a customer."""
+
+    added: list[str] = Field(
+        description="An authenticated email from one of these domains opens a ticket of the customer"
+    )
+    shared: list[str] = Field(
+        description="The domains in `added` that another customer has, too. Emails from them open tickets "
+        "without a customer"
+    )
+    suggested: list[str] = Field(
+        description="The domains of the customer's contacts that could be added. They have no effect"
+    )
 
 
 class RemainingQuota(Answer):
@@ -129,6 +154,9 @@ class ImportedContacts(Answer):
 LIST_ACCOUNT_IDS = Endpoint("GET", "/account-ids", list[str])
 LIST_ACCOUNTS = Endpoint("GET", "/accounts", list[Account])
 LIST_QUOTAS = Endpoint("GET", "/accounts/{account}/quotas", list[RemainingQuota])
+GET_DOMAINS = Endpoint("GET", "/accounts/{account}/domains", CustomerDomains)
+ADD_DOMAIN = Endpoint("POST", "/accounts/{account}/domains", CustomerDomain)
+REMOVE_DOMAIN = Endpoint("DELETE", "/accounts/{account}/domains/{domain}", NoneType)
 LIST_CONTACTS = Endpoint("GET", "/contacts", list[Contact])
 GET_CONTACT = Endpoint("GET", "/contacts/{contact}", Contact)
 PUT_CONTACT = Endpoint("PUT", "/contacts/{contact}", Contact)

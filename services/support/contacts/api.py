@@ -8,24 +8,35 @@ from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Engine
 
 from garant.client.fields import ID
-from garant.client.support.contacts import Account, Contact, ErasedContact, ImportedContacts, RemainingQuota
+from garant.client.support.contacts import (
+    Account,
+    Contact,
+    CustomerDomain,
+    CustomerDomains,
+    ErasedContact,
+    ImportedContacts,
+    RemainingQuota,
+)
 from garant.client.support.fields import EmailAddress
-from services.support.contacts import contacts
+from services.support.contacts import contacts, domains
 from services.support.contacts.accounts import find_accounts, select_account_ids
 from services.support.contacts.import_contacts import import_contacts
+from services.support.settings import SupportSettings
 from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tickets.people import erase_contact
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.long_lists import select_json
-from shared.requests.support.contacts import AccountQuery, ImportContacts, PutContact
+from shared.requests.support.contacts import AccountQuery, AddDomain, ImportContacts, PutContact
 from shared.web.api import Text
 from shared.web.paging import PAGED, CutPage
 
 ContactId = Annotated[str, Path(pattern=ID)]
+_AccountId = Annotated[str, Path(pattern=ID)]
 
 
-def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
+def contact_routes(engine: Engine, clock: Clock, settings: SupportSettings | None = None) -> APIRouter:
+    """The routes. Without `settings`, the vendor's own addresses are read from the environment."""
+    settings = settings or SupportSettings()
     routes = APIRouter(tags=["people"])
 
     @routes.put("/contacts/{contact}", status_code=201)
@@ -86,10 +97,32 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
         return Response(found, media_type="application/json")
 
     @routes.get("/accounts/{account}/quotas")
-    def quotas(account: Annotated[str, Path(pattern=ID)]) -> list[RemainingQuota]:
+    def quotas(account: _AccountId) -> list[RemainingQuota]:
         """What is left of the support quota of each of an account's subscriptions, in its present year."""
         with read_transaction(engine) as connection:
             return list_remaining_quotas(connection, clock(), account=account)
+
+    @routes.get("/accounts/{account}/domains")
+    def show_domains(account: _AccountId) -> CustomerDomains:
+        """The customer's email domains, and the domains of its contacts that could be added."""
+        with read_transaction(engine) as connection:
+            return domains.describe_domains(connection, settings, account)
+
+    @routes.post("/accounts/{account}/domains", status_code=201)
+    def add_domain(account: _AccountId, body: AddDomain, response: Response) -> CustomerDomain:
+        """Add an email domain, without its subdomains. Every authenticated sender in the domain then opens
+        tickets of this customer, but does not become a contact. The answer is 409 for your own domains and
+        for those of known public providers."""
+        domain = domains.normalize_domain(body.domain)
+        with write_transaction(engine) as connection:
+            response.status_code = 201 if domains.add_domain(connection, settings, account, domain) else 200
+        return CustomerDomain(account=account, domain=domain)
+
+    @routes.delete("/accounts/{account}/domains/{domain}", status_code=204, response_class=Response)
+    def remove_domain(account: _AccountId, domain: Annotated[Text, Path()]) -> None:
+        """Remove an email domain. Existing tickets keep their customer."""
+        with write_transaction(engine) as connection:
+            domains.remove_domain(connection, account, domains.normalize_domain(domain))
 
     @routes.delete("/senders/{address}")
     def erase_sender(address: Annotated[EmailAddress, Path()]) -> ErasedContact:

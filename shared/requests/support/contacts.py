@@ -33,6 +33,12 @@ class PutContact(RequestBody):
     )
 
 
+class AddDomain(RequestBody):
+    """An email domain to add to a customer."""
+
+    domain: Line = Field(description="A domain such as example.com, or an email address or URL in it")
+
+
 class AccountQuery(PageById):
     """The customers to list."""
 

@@ -32,7 +32,7 @@ from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUEN
 from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
 from garant.client.status.late_facts import LIST_LATE_FACTS
 from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
-from garant.client.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
+from garant.client.support.contacts import GET_DOMAINS, LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
 from garant.client.support.tickets import LIST_TICKETS
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.events.codec import decode_event, encode
@@ -130,6 +130,7 @@ def show(request: StaffRequest, account: str) -> Response:
         wait_for_address = billing.call(GET_CUSTOMER, account, unless=_MISSING)
     with Batch(request, request.support) as support:
         contacts = _or_empty(support.call(LIST_CONTACTS, account=account, unless=_MISSING))
+        domains = support.call(GET_DOMAINS, account, unless=_MISSING)
         quotas = _or_empty(support.call(LIST_QUOTAS, account, unless=_MISSING))
         tickets = _or_empty(
             support.call(LIST_TICKETS, account=account, moved=False, limit=_SHOWN_MOST, unless=_MISSING)
@@ -191,6 +192,7 @@ def show(request: StaffRequest, account: str) -> Response:
             if one.was_sent or not present or one.month not in present.empty_months
         ],
         contacts=contacts(),
+        domains=domains(),
         tickets=tickets(),
         measuring=measuring(),
         promised=_find_common_promise(request, sold(), budgets or []),

@@ -39,7 +39,12 @@ def is_colleague(address: str, settings: SupportSettings) -> bool:
 def is_same_organization(address: str, other: str) -> bool:
     """Whether both are in one domain, and not in one where anybody can have a mailbox."""
     domain = domain_of(address)
-    return domain == domain_of(other) and not _PUBLIC_DOMAIN.fullmatch(domain)
+    return domain == domain_of(other) and not is_public_domain(domain)
+
+
+def is_public_domain(domain: str) -> bool:
+    """Whether anybody can have a mailbox in the domain. Only the largest providers are known."""
+    return bool(_PUBLIC_DOMAIN.fullmatch(domain))
 
 
 def is_no_reply(address: str) -> bool:
