@@ -40,8 +40,9 @@ class Decision(Struct, frozen=True):
 def classify_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
     """Decide what becomes of the email. Only an authenticated sender can open, join or answer a ticket.
 
-    A contact's machine can do so, too: monitoring, a customer's own ticket system or a mailing list may
-    report a problem. Bounces, reports and automatic replies never ask for anything.
+    A machine that is a contact or in a customer's domain can do so, too: monitoring, a customer's own ticket
+    system or a mailing list may report a problem. Bounces, reports and automatic replies never ask for
+    anything.
     """
     parsed, authenticated = email.parsed, email.authenticated_domain is not None
     joinable = _joinable_tickets(email, context, settings)
@@ -74,11 +75,13 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
             return _note("it is a part of an internal discussion", ticket)
     if (ticket := _first(one for one in joinable if _can_be_joined(one, email, settings))) is not None:
         return _join(email, ticket)
-    if parsed.automatic is not None and context.contact is None:
+    if parsed.automatic is not None and not context.is_from_customer:
         return Decision("quarantined", f"{_kind_of_machine(email)}, from an unknown sender")
     if context.opened_lately >= settings.tickets_per_hour:
         why = f"this sender opened {context.opened_lately} tickets within an hour: is it a machine?"
         return Decision("quarantined", why)
+    if context.domain_accounts:
+        return Decision("opened", "a ticket from a customer's domain")
     return Decision("opened", "a ticket " + ("of a contact" if context.contact else "of an unknown sender"))
 
 
@@ -97,7 +100,7 @@ def _asks_for_nothing(email: ReceivedEmail, context: EmailContext, settings: Sup
         return False
     if parsed.automatic_because == "Return-Path" and parsed.return_path == "":
         # Bounces have no return path, but neither has what many ticket systems write when something happened.
-        return context.contact is None or domain is None
+        return not context.is_from_customer or domain is None
     if parsed.own and domain == domain_of(settings.address):
         return True
     return parsed.automatic in ("auto-reply", "bounce", "report")
@@ -110,16 +113,18 @@ def _kind_of_machine(email: ReceivedEmail) -> str:
 def _joinable_tickets(
     email: ReceivedEmail, context: EmailContext, settings: SupportSettings
 ) -> list[ReferencedTicket]:
-    """The referenced tickets of the sender's account, those that the sender is in, and those of no account
-    that the sender opened."""
+    """The referenced tickets of the sender's account, those that the sender is in, and those that the sender
+    opened without being a contact. A customer's domain gives no access to other people's tickets."""
 
     def is_joinable(ticket: ReferencedTicket) -> bool:
         if _is_of_account(context, ticket):
             return True
         if is_for_outsider(email, settings):  # our web form has one sender for all visitors
             return False
-        has_asked = ticket.account == UNKNOWN_ACCOUNT and (ticket.requester or "").lower() == email.sender
-        return has_asked or email.sender in ticket.members
+        has_asked = (ticket.requester or "").lower() == email.sender
+        if has_asked and ticket.account in (UNKNOWN_ACCOUNT, *context.domain_accounts):
+            return True
+        return email.sender in ticket.members
 
     return [one for one in context.tickets if is_joinable(one)]
 

@@ -22,7 +22,7 @@ from services.support.email.reading.received_emails import get_message, lock_inb
 from services.support.email.reading.severity import parse_severity
 from services.support.email.reading.threads import link_message, message_id_digest, referenced_ticket_ids
 from services.support.inbox.classify_email import classify_email, is_for_outsider
-from services.support.inbox.email_context import EmailContext, read_referenced_tickets
+from services.support.inbox.email_context import EmailContext, find_domain_accounts, read_referenced_tickets
 from services.support.inbox.ingest_email import apply_decision
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.store import RELEASABLE
@@ -31,7 +31,13 @@ from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import messages, ticket_message_ids
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import copy_choices
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, Requester, contact_of_account, find_requester
+from services.support.tickets.requester import (
+    UNKNOWN_ACCOUNT,
+    Requester,
+    choose_account,
+    contact_of_account,
+    find_requester,
+)
 from services.support.tickets.ticket_events import (
     NewTicket,
     email_origin,
@@ -93,7 +99,8 @@ def release_email(
         if known is not None and account in (None, known.account):
             contact = known.contact
     if account is None:
-        account = get_contact(connection, contact).account if contact is not None else UNKNOWN_ACCOUNT
+        known = get_contact(connection, contact) if contact is not None else None
+        account = _find_account(connection, settings, row, known, clock)
     person = contact_of_account(connection, account, contact)
     requester = find_requester(connection, settings, account, person, row.received_at)
     if subscription is not None:
@@ -150,9 +157,9 @@ def split_email(
             f"email {message} is {row.state}: only one that joined a ticket can be split off"
         )
     person = _find_sender(connection, row)
-    account = UNKNOWN_ACCOUNT if was_added else old.account
-    if person is not None:
-        account = person.account
+    account = _find_account(connection, settings, row, person, clock)
+    if account == UNKNOWN_ACCOUNT and person is None and not was_added:
+        account = old.account
     requester = find_requester(
         connection, settings, account, person, row.received_at, preferred=old.subscription
     )
@@ -176,6 +183,16 @@ def _find_sender(connection: Connection, row: Row[Any]) -> Contact | None:
     if row.contact is not None:
         return get_contact(connection, row.contact)
     return find_by_sender(connection, row.sender or "")
+
+
+def _find_account(
+    connection: Connection, settings: SupportSettings, row: Row[Any], contact: Contact | None, clock: Clock
+) -> str:
+    """Return the account for a new ticket from an email (a row of `messages`), as ingestion chooses it."""
+    if contact is not None or row.sender is None:  # an erased email has no sender and cannot be parsed
+        return choose_account(contact, ())
+    email = _parse_again(connection, settings, row, clock)
+    return choose_account(None, find_domain_accounts(connection, email))
 
 
 def _open_ticket(
@@ -210,8 +227,9 @@ def _release_as_authenticated(
     clock: Clock,
     is_by_staff: bool,
 ) -> tuple[str | None, bool]:
-    """Handle the email as if our mail server had vouched for its sender and a person had written it."""
-    email = _parse_again(connection, settings, row, clock)
+    """Handle the email as if our mail server had vouched for its sender and a person had written it. A
+    customer's domain counts only if the server really did."""
+    email = received = _parse_again(connection, settings, row, clock)
     sender = email.parsed.sender
     if contact is not None:
         person = get_contact(connection, contact)
@@ -227,7 +245,9 @@ def _release_as_authenticated(
         authenticated_domain=domain_of(sender or "") or None,
     )
     context = EmailContext(
-        find_by_sender(connection, email.sender), read_referenced_tickets(connection, email.parsed, settings)
+        find_by_sender(connection, email.sender),
+        read_referenced_tickets(connection, received.parsed, settings),
+        domain_accounts=find_domain_accounts(connection, received) if contact is None else (),
     )
     decision = classify_email(email, context, settings)
     if decision.state in ("quarantined", "automatic") and decision.ticket is None:

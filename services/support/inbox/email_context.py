@@ -11,6 +11,7 @@ from sqlalchemy import Connection, Row, Select, func, select
 from garant.client.support.contacts import Contact
 from garant.time import HOUR
 from services.support.contacts.contacts import list_contacts
+from services.support.contacts.domains import match_domain
 from services.support.contacts.tagged_addresses import find_by_sender, has_any_tag
 from services.support.email.reading.own_addresses import is_colleague, is_no_reply, is_staff
 from services.support.email.reading.parse_email import ParsedEmail
@@ -53,12 +54,19 @@ class ReferencedTicket(Struct, frozen=True):
 class EmailContext(Struct, frozen=True):
     """What an email is classified by. `tickets` are those it refers to, the likeliest first; `earlier` is a
     copy of it that came in before (a row of `messages`); `opened_lately` is how many tickets the sender's
-    emails opened in the hour before this one was received."""
+    emails opened in the hour before this one was received. `domain_accounts` are the customers that have the
+    domain of an authenticated sender who is not a contact."""
 
     contact: Contact | None = None
     tickets: tuple[ReferencedTicket, ...] = ()
     earlier: Row[Any] | None = None
     opened_lately: int = 0
+    domain_accounts: tuple[str, ...] = ()
+
+    @property
+    def is_from_customer(self) -> bool:
+        """Whether the sender is a contact, or writes from a customer's domain."""
+        return self.contact is not None or bool(self.domain_accounts)
 
 
 def read_context(
@@ -70,7 +78,14 @@ def read_context(
         read_referenced_tickets(connection, email.parsed, settings),
         _earlier_copy(connection, email.content_digest),
         _opened_lately(connection, email.sender, email.received_at),
+        find_domain_accounts(connection, email),
     )
+
+
+def find_domain_accounts(connection: Connection, email: ReceivedEmail) -> tuple[str, ...]:
+    """Return the customers that have the sender's domain, provided that our mail server verified the sender.
+    Anybody can write a customer's domain into From."""
+    return match_domain(connection, email.sender) if email.authenticated_domain else ()
 
 
 def read_referenced_tickets(

@@ -32,7 +32,7 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import ERASED
 from services.support.tickets.replies import queue_reply
-from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.requester import choose_account, find_requester
 from services.support.tickets.ticket_commands import awaits_assignee
 from services.support.tickets.ticket_events import (
     NewTicket,
@@ -155,7 +155,8 @@ def apply_decision(
     ticket, message_id = decision.ticket, email.parsed.message_id
     contact = context.contact if email.authenticated_domain else None
     if decision.state == "opened":
-        ticket = _open_ticket(connection, settings, email, number, contact, clock)
+        account = choose_account(contact, context.domain_accounts)
+        ticket = _open_ticket(connection, settings, email, number, account, contact, clock)
     needs_us = decision.state == "joined"
     if ticket is not None and decision.state == "staff":
         needs_us = awaits_assignee(connection, get_ticket(connection, ticket), None, email.sender)
@@ -178,10 +179,10 @@ def _open_ticket(
     settings: SupportSettings,
     email: ReceivedEmail,
     number: int,
+    account: str,
     contact: Contact | None,
     clock: Clock,
 ) -> str:
-    account = contact.account if contact else UNKNOWN_ACCOUNT
     names = read_severity_words(connection, email.received_at).values()
     named = parse_severity(email.parsed.subject, (), settings.address, names)
     new = NewTicket(

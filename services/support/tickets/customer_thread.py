@@ -13,6 +13,8 @@ from typing import Any, Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Row, Select, func, select
 
+from garant.email_address import domain_of
+from services.support.contacts.domains import list_domains
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.email.reading.own_addresses import is_colleague, is_same_organization
 from services.support.settings import SupportSettings
@@ -138,18 +140,20 @@ def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[R
 def _find_own_addresses(
     connection: Connection, settings: SupportSettings, account: str, named: set[str]
 ) -> set[str]:
-    """Those of the named addresses that are the customer's: of its contacts, and of others in their domains.
-    Not those of another customer in the same domain, nor of our staff."""
+    """Those of the named addresses that are the customer's: of its contacts, and of others in their domains
+    or in the customer's added domains. Not those of another customer in the same domain, nor of our staff."""
     of_contacts = select(addresses.c.address).join(contacts)
     known = set(connection.execute(of_contacts.where(contacts.c.account == account)).scalars())
     former = select(contacts.c.former_addresses).where(contacts.c.account == account)
     known.update(one for text in connection.execute(former).scalars() for one in (text or "").split())
     owners = read_owners(connection, named)
     of_others = [address for address, owner in owners.items() if owner.account != account]
+    domains = list_domains(connection, account)
     return {
         address
         for address in named.difference(of_others, settings.staff)
         if address in known
         or address in owners
+        or domain_of(address) in domains
         or (not is_colleague(address, settings) and any(is_same_organization(address, one) for one in known))
     }

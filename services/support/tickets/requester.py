@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
-from garant.client.support.contacts import Contact
+from garant.client.support.contacts import NO_CUSTOMER, Contact
 from garant.errors import InvalidRequest, NotFound
 from services.support.contacts.contacts import get_contact
 from services.support.installation.profile.store import apply_profile
@@ -17,8 +17,9 @@ from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import subscriptions
 from shared.calendar import local_date
+from shared.locales.locale import LANGUAGES
 
-UNKNOWN_ACCOUNT = "unknown"
+UNKNOWN_ACCOUNT = NO_CUSTOMER
 """The account of a ticket whose requester belongs to none: it is accepted, and uncovered."""
 
 
@@ -55,19 +56,27 @@ def find_requester(
     preferred: str | None = None,
 ) -> Requester:
     """Who asked on behalf of `account` at `received_at` (ms), with the subscription that was active then:
-    the one that the contact writes about, or `preferred` where there is no contact."""
-    its_subscriptions = select(subscriptions).where(subscriptions.c.account == account)
+    the one that the contact writes about, or `preferred` where there is no contact. Somebody who is not a
+    contact is answered in the language of that subscription."""
+    rows = connection.execute(select(subscriptions).where(subscriptions.c.account == account)).all()
     zone = local_zone(connection, settings)
     if contact is not None:
         preferred = contact.subscription
-    return Requester(
-        account,
-        contact.contact if contact else None,
-        contact.language if contact else apply_profile(connection, settings).default_language,
-        choose_subscription(
-            preferred, connection.execute(its_subscriptions).all(), local_date(received_at, zone)
-        ),
-    )
+    subscription = choose_subscription(preferred, rows, local_date(received_at, zone))
+    if contact is not None:
+        return Requester(account, contact.contact, contact.language, subscription)
+    language = next((row.language[:2].lower() for row in rows if row.subscription == subscription), "")
+    if language not in LANGUAGES:
+        language = apply_profile(connection, settings).default_language
+    return Requester(account, None, language, subscription)
+
+
+def choose_account(contact: Contact | None, domain_accounts: Sequence[str]) -> str:
+    """Return the account of a sender's new ticket: the contact's account, or else the only account that has
+    the sender's domain. If several have the domain, the ticket has no customer until staff choose."""
+    if contact is not None:
+        return contact.account
+    return domain_accounts[0] if len(domain_accounts) == 1 else UNKNOWN_ACCOUNT
 
 
 def choose_subscription(preferred: str | None, rows: Sequence[Row[Any]], day: date) -> str | None:
