@@ -18,9 +18,15 @@ from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.forwards import find_forwarded_sender
 from services.support.email.reading.own_addresses import is_staff
+from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import get_message, lock_inbox, read_raw_message
 from services.support.email.reading.severity import parse_severity
-from services.support.email.reading.threads import link_message, message_id_digest, referenced_ticket_ids
+from services.support.email.reading.threads import (
+    link_automated_thread,
+    link_message,
+    message_id_digest,
+    referenced_ticket_ids,
+)
 from services.support.inbox.classify_email import classify_email, is_for_outsider
 from services.support.inbox.email_context import EmailContext, find_domain_accounts, read_referenced_tickets
 from services.support.inbox.ingest_email import apply_decision
@@ -303,3 +309,5 @@ def _mark_released(
         index_ticket(connection, ticket)
         if row.message_id is not None:
             link_message(connection, row.message_id, ticket)
+        if row.automatic is not None and row.sender is not None and not is_note:
+            link_automated_thread(connection, parse_email(read_raw_message(connection, row.message)), ticket)

@@ -20,7 +20,7 @@ from services.support.email.reading.attachments import read_attachments
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import lock_inbox
 from services.support.email.reading.severity import parse_severity
-from services.support.email.reading.threads import find_linked_ticket, link_message
+from services.support.email.reading.threads import find_linked_ticket, link_automated_thread, link_message
 from services.support.email.sending.bounces import Bounce, parse_bounce
 from services.support.email.sending.outbox import get_email, is_own_message, record_bounce
 from services.support.inbox.classify_email import REACTION, Decision, classify_email
@@ -170,6 +170,8 @@ def apply_decision(
     is_in_thread = decision.state in ("opened", "joined", "staff") or decision.reason == REACTION
     if ticket is not None and message_id and is_in_thread:
         link_message(connection, message_id, ticket)
+    if ticket is not None and decision.state in ("opened", "joined"):
+        link_automated_thread(connection, email.parsed, ticket)
     author = contact.contact if contact else None
     return HandledEmail(decision.state, decision.reason, ticket, author, is_note=decision.is_note)
 

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, select
 
 from services.support.email.reading.parse_email import ParsedEmail
 from services.support.tables import ticket_message_ids
-from shared.database import insert_missing
+from shared.database import insert_missing, upsert
 
 _TICKET_ID = re.compile(r"\[\s*(T-\d{6,12})\s*\]", re.IGNORECASE)
 FORWARD_PREFIXES = frozenset(
@@ -48,9 +48,12 @@ _SUBJECT_LENGTH = 200
 
 def referenced_ticket_ids(connection: Connection, parsed: ParsedEmail) -> list[str]:
     """The tickets that an email refers to, the likeliest first: those in its subject, then those of the
-    emails that it answers, the latest first."""
+    emails that it answers, the latest first, then the ticket of its automated thread."""
     tickets = ticket_ids_in(parsed.subject)
-    if digests := [message_id_digest(one) for one in reversed(parsed.references)]:
+    digests = [message_id_digest(one) for one in reversed(parsed.references)]
+    if thread := automated_thread_digest(parsed):
+        digests.append(thread)
+    if digests:
         rows = connection.execute(select(ticket_message_ids).where(ticket_message_ids.c.digest.in_(digests)))
         by_digest = {row.digest: row.ticket for row in rows}
         tickets += [by_digest[digest] for digest in digests if digest in by_digest]
@@ -70,6 +73,24 @@ def link_message(connection: Connection, message_id: str, ticket: str) -> None:
     insert_missing(
         connection, ticket_message_ids, [{"digest": message_id_digest(message_id), "ticket": ticket}]
     )
+
+
+def link_automated_thread(connection: Connection, parsed: ParsedEmail, ticket: str) -> None:
+    """Remember the ticket of an automated email's thread. The last link stays: once a closed ticket can no
+    longer be reopened, the next email opens a new ticket, and later emails must join the new ticket."""
+    if digest := automated_thread_digest(parsed):
+        upsert(connection, ticket_message_ids, {"digest": digest, "ticket": ticket})
+
+
+def automated_thread_digest(parsed: ParsedEmail) -> str | None:
+    """Return a digest of an automated email's sender, subject and first reference; None for a person's email.
+
+    Jira's emails about one issue all refer to a Message-ID that no email has, and never to each other.
+    """
+    if parsed.automatic is None or not parsed.sender or not parsed.references:
+        return None
+    parts = (parsed.sender.lower(), strip_subject(parsed.subject), parsed.references[0])
+    return message_id_digest("\n".join(parts))
 
 
 def ticket_ids_in(subject: str) -> list[str]:
