@@ -9,7 +9,7 @@ from typing import Any
 
 from garant.client import RequestRefused, ServiceClient
 from garant.client.billing.customers import GET_CUSTOMER_NAMES, LIST_CUSTOMERS
-from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, Account
+from garant.client.support.contacts import LIST_ACCOUNT_IDS, LIST_ACCOUNTS, NO_CUSTOMER, Account
 from garant.client.tokens import TokenMissing
 from shared.web.refusals import ignore_refusal
 
@@ -21,11 +21,14 @@ _FOUND_MOST = 200
 
 class Customers:
     """Names and finds customers. Each name is read once; a list reads those of all its rows with
-    `read_names`, so that it needs no call for each."""
+    `read_names`, so that it needs no call for each. `no_customer` is the name shown for tickets that belong
+    to no customer."""
 
-    def __init__(self, billing: ServiceClient, support: ServiceClient) -> None:
+    def __init__(
+        self, billing: ServiceClient, support: ServiceClient, no_customer: str = NO_CUSTOMER
+    ) -> None:
         self._billing, self._support = billing, support
-        self._names: dict[str, str] = {}
+        self._names = {NO_CUSTOMER: no_customer}
         self._reads = Lock()  # the command palette searches several screens at once
 
     def name(self, account: str) -> str:

@@ -19,6 +19,7 @@ from garant.choices import Language
 from garant.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
 from garant.client.author import CONTACT_PREFIX
 from garant.client.billing.subscriptions import GET_REGION, RegionResponse
+from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.profile import GET_SEVERITIES, Brand, Profile, SeverityTexts
 from garant.time import parse_instant
 from services.console.access.errors import ForeignForm, SignInNeeded
@@ -125,7 +126,7 @@ class RequestContext(PageContext):
     @cached_property
     def customers(self) -> Customers:
         """The names of customers. Templates have `customer_name(account)` and `ui.customer(account)`."""
-        return Customers(self.billing, self.support)
+        return Customers(self.billing, self.support, self.locale.text("without_customer"))
 
     @property
     def is_signed_in(self) -> bool:
@@ -163,6 +164,7 @@ class RequestContext(PageContext):
             "person": self.session and self.session.person,
             "colleague": self.name_colleague,
             "customer_name": lambda account: self.customers.name(account),
+            "NO_CUSTOMER": NO_CUSTOMER,
         }
 
     def on_screen(self, screen: MenuEntry) -> RequestContext:

@@ -32,7 +32,13 @@ from garant.client.status.account_month import GET_ACCOUNT_MONTH, LIST_CONSEQUEN
 from garant.client.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
 from garant.client.status.late_facts import LIST_LATE_FACTS
 from garant.client.status.targets import GET_MEASURING, LIST_TARGETS
-from garant.client.support.contacts import GET_DOMAINS, LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
+from garant.client.support.contacts import (
+    GET_DOMAINS,
+    LIST_CONTACTS,
+    LIST_QUOTAS,
+    NO_CUSTOMER,
+    RemainingQuota,
+)
 from garant.client.support.tickets import LIST_TICKETS
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.events.codec import decode_event, encode
@@ -135,6 +141,8 @@ def show(request: StaffRequest, account: str) -> Response:
         tickets = _or_empty(
             support.call(LIST_TICKETS, account=account, moved=False, limit=_SHOWN_MOST, unless=_MISSING)
         )
+    if account == NO_CUSTOMER and not (sold() or contacts()):
+        return request.redirect(f"/tickets?view=all&account={NO_CUSTOMER}")
 
     targets = sorted({target for one in sold() for target in one.targets})
     named = targets if len(targets) <= _NAMED_MOST else None
