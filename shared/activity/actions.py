@@ -122,7 +122,7 @@ _CAUSES = {
     "message.sender_erased": ["DELETE /senders/{}", "POST /sender-erasures"],
     "email.resent": ["POST /outbox/{}/resend"],
     "email.given_up": ["POST /outbox/{}/give-up"],
-    "contact.saved": ["PUT /contacts/{}"],
+    "contact.saved": ["PUT /contacts/{}", "POST /tickets/{}/contact"],
     "contact.removed": ["POST /contacts/{}/remove"],
     "contact.erased": ["DELETE /contacts/{}"],
     "person.invited": ["POST /staff"],

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 from garant.client.answer import Answer, BeforeValidator, Field
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Time
-from garant.client.support.contacts import Recipient, RemainingQuota
+from garant.client.support.contacts import Contact, Recipient, RemainingQuota
 from garant.client.support.inbox import Attachment, MessageWithFiles
 from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.client.support.outbox import EmailWithText
@@ -149,6 +149,35 @@ class TicketDetails(Ticket):
     )
 
 
+class LikelyCustomer(Answer):
+    """A customer that the sender of a ticket may belong to."""
+
+    account: str
+    reason: Literal["contact", "removed_contact", "domain", "ticket", "contact_domain"] = Field(
+        description="contact, removed_contact: the sender is or was a contact of the customer. domain: the "
+        "customer has the sender's domain. ticket: the sender wrote or was in copy in a ticket of the "
+        "customer. contact_domain: a contact of the customer has an address in the sender's domain"
+    )
+    ticket: str | None = Field(description="The newest such ticket, if the reason is ticket")
+
+
+class TicketSender(Answer):
+    """Somebody who opened a ticket by email without being a contact."""
+
+    address: str
+    is_verified: bool = Field(
+        description="Whether our mail server verified the address. It cannot verify the address in a "
+        "forwarded email or a web form"
+    )
+    can_become_contact: bool = Field(description="Whether the address is verified and no contact has it")
+    addable_domain: str | None = Field(
+        description="The domain of a verified address, if it can be a customer's and no customer has it yet"
+    )
+    likely_customers: list[LikelyCustomer] = Field(
+        description="The likeliest customer is first. The list is empty if the ticket has a customer"
+    )
+
+
 class LoggedWork(Ticket):
     """The response to logging or correcting work: the updated ticket, and the id of the work entry."""
 
@@ -196,6 +225,8 @@ CLASSIFY_TICKET = Endpoint("POST", "/tickets/{ticket}/kind", Ticket)
 CHANGE_SEVERITY = Endpoint("POST", "/tickets/{ticket}/severity", Ticket)
 CHANGE_STATUS = Endpoint("POST", "/tickets/{ticket}/{change}", Ticket)
 REASSIGN_TICKET = Endpoint("POST", "/tickets/{ticket}/assign", Ticket)
+GET_TICKET_SENDER = Endpoint("GET", "/tickets/{ticket}/sender", TicketSender)
+ADD_SENDER_AS_CONTACT = Endpoint("POST", "/tickets/{ticket}/contact", Contact)
 MERGE_TICKETS = Endpoint("POST", "/tickets/{ticket}/merge", Ticket)
 ASSIGN_TICKET = Endpoint("POST", "/tickets/{ticket}/assignee", Ticket)
 ADD_NOTE = Endpoint("POST", "/tickets/{ticket}/notes", Ticket)

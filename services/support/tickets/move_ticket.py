@@ -68,9 +68,8 @@ def reassign_ticket(
         contact = old.contact
     person = contact_of_account(connection, account, contact)
     found = find_requester(connection, settings, account, person, old.received_at)
-    requester = Requester(
-        account, contact, found.language if person else old.language, subscription or found.subscription
-    )
+    language = found.language if person or account != old.account else old.language
+    requester = Requester(account, contact, language, subscription or found.subscription)
     if (requester.account, requester.subscription) == (old.account, old.subscription):
         covered_by = requester.subscription or "no subscription"
         raise InvalidRequest(f"ticket {ticket} already belongs to account {account} and {covered_by}")

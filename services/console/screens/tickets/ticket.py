@@ -11,9 +11,11 @@ from fastapi.responses import Response
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.status.account_month import GET_TICKET_CHANGES
+from garant.client.support.contacts import ADD_DOMAIN, NO_CUSTOMER
 from garant.client.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
 from garant.client.support.tickets import (
     ADD_NOTE,
+    ADD_SENDER_AS_CONTACT,
     ASSIGN_TICKET,
     CHANGE_SEVERITY,
     CHANGE_STATUS,
@@ -22,6 +24,7 @@ from garant.client.support.tickets import (
     CORRECT_WORK,
     GET_LIMITS,
     GET_TICKET,
+    GET_TICKET_SENDER,
     LIST_TICKETS,
     LOG_WORK,
     MERGE_TICKETS,
@@ -30,6 +33,7 @@ from garant.client.support.tickets import (
     RESPOND,
     Ticket,
     TicketDetails,
+    TicketSender,
 )
 from garant.time import HOUR, MINUTE, Instant, format_instant
 from services.console.pages.forms import name_choices
@@ -43,8 +47,6 @@ from shared.calendar import day_start, local_date
 
 _MINUTES_MOST = 1_440
 _MERGEABLE_MOST = 10
-_UNKNOWN = "unknown"
-"""The account of everybody who belongs to none."""
 _EVENTS = {
     "response": "FirstResponseSent",
     "close": "TicketClosed",
@@ -82,11 +84,21 @@ def show(request: StaffRequest, ticket: str) -> Response:
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
         today=request.today,
+        sender=_read_sender(request, details),
         mergeable=_list_mergeable(request, details),
         worked=sum(entry.minutes for entry in details.work),
         credit=_find_late_credit(request, details),
         changes=(changes() or {}).get(ticket),
     )
+
+
+def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None:
+    """Returns the sender who is not a contact, if the signed-in person can assign the ticket."""
+    if ticket.contact is not None or ticket.status == "withdrawn" or not request.person.has(Role.SUPPORT):
+        return None
+    if sender := call_if_offered(request.support, GET_TICKET_SENDER, ticket.ticket):
+        request.customers.read_names(customer.account for customer in sender.likely_customers)
+    return sender
 
 
 def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResponse | None:
@@ -168,13 +180,36 @@ def assign(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/account", Role.SUPPORT)
 def move_to_account(request: StaffRequest, ticket: str) -> Response:
-    """Gives the ticket to the customer that it belongs to; there it has another number."""
-    if account := read_customer(request):
+    """Gives the ticket to the customer that it belongs to; there it has another number. The customer was
+    typed or suggested, and can get the sender as a contact, or the sender's domain."""
+    if account := request.form.values.get("suggested") or read_customer(request):
         with request.form.sending():
             moved = request.support.call(REASSIGN_TICKET, ticket, body={"account": account})
-            text = request.locale.text("merged", ticket=ticket)
+            _add_ticked(request, moved)
+            request.announce("tickets", ticket)
+            text = request.locale.text("moved", ticket=ticket, name=request.customers.name(account))
             return request.redirect(_address(moved.ticket), text)
     return show(request, ticket)
+
+
+@SCREEN.post("/{ticket}/sender", Role.SUPPORT)
+def add_sender(request: StaffRequest, ticket: str) -> Response:
+    """Adds the sender as a contact, or the sender's domain, to the customer that the ticket has already."""
+    with request.form.sending():
+        is_added = _add_ticked(request, request.support.call(GET_TICKET, ticket))
+        return request.redirect(_address(ticket), request.locale.text("sender_added") if is_added else "")
+    return show(request, ticket)
+
+
+def _add_ticked(request: RequestContext, ticket: Ticket) -> bool:
+    """Adds the contact and the domain whose boxes were ticked, and returns whether any box was ticked."""
+    as_contact, domain = "add_contact" in request.form.values, request.form.values.get("add_domain")
+    if as_contact:
+        request.support.call(ADD_SENDER_AS_CONTACT, ticket.ticket)
+    if domain:
+        request.support.call(ADD_DOMAIN, ticket.account, body={"domain": domain})
+    request.announce("contacts", ticket.account)
+    return as_contact or bool(domain)
 
 
 @SCREEN.post("/{ticket}/merge", Role.SUPPORT)
@@ -291,7 +326,7 @@ def _remember_copies(request: RequestContext, ticket: str, copies_to: list[str])
 
 def _list_mergeable(request: RequestContext, details: TicketDetails) -> list[Ticket]:
     """The customer's newest other tickets; none where the customer is not known."""
-    is_mergeable = details.status != "withdrawn" and details.account != _UNKNOWN
+    is_mergeable = details.status != "withdrawn" and details.account != NO_CUSTOMER
     if not is_mergeable or not request.person.has(Role.SUPPORT):
         return []
     newest = request.support.call(LIST_TICKETS, account=details.account, limit=_MERGEABLE_MOST + 1)

@@ -16,8 +16,9 @@ from sqlalchemy import Connection, Engine
 from garant import events
 from garant.client.author import current_author
 from garant.client.fields import ID
-from garant.client.support.tickets import LoggedWork, Ticket, TicketDetails, Viewer
-from garant.errors import Conflict, InvalidRequest
+from garant.client.support.contacts import Contact
+from garant.client.support.tickets import LoggedWork, Ticket, TicketDetails, TicketSender, Viewer
+from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import Instant
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.notifications.handover import hand_over
@@ -34,6 +35,7 @@ from services.support.tickets.requester import contact_of_account, find_requeste
 from services.support.tickets.ticket_events import (
     NewTicket,
     follow_move,
+    get_ticket,
     lock_current_ticket,
     note_customer_message,
     open_ticket,
@@ -41,6 +43,7 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
+from services.support.tickets.ticket_sender import add_sender_as_contact, describe_sender
 from services.support.tickets.viewers import list_viewers, report_viewer
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.requests.support import tickets as bodies
@@ -193,6 +196,25 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
                 connection, settings, ticket, body.account, body.subscription, body.contact, clock
             )
             return answer(connection, new_ticket, response, is_new)
+
+    @routes.get("/{ticket}/sender")
+    def show_sender(ticket: TicketId) -> TicketSender:
+        """Who opened the ticket by email without being a contact, and the customers that this person may
+        belong to. The answer is 404 for every other ticket."""
+        with read_transaction(engine) as connection:
+            sender = describe_sender(connection, settings, get_ticket(connection, ticket))
+        if sender is None:
+            raise NotFound(f"ticket {ticket} has no opening email from somebody who is not a contact")
+        return sender
+
+    @routes.post("/{ticket}/contact", status_code=201)
+    def add_contact(ticket: TicketId, response: Response) -> Contact:
+        """Make the verified sender a contact of the ticket's customer. Contacts see the customer's invoices
+        and all its tickets in the portal."""
+        with write_transaction(engine) as connection:
+            contact, is_new = add_sender_as_contact(connection, settings, ticket, clock)
+        response.status_code = 201 if is_new else 200
+        return contact
 
     @routes.post("/{ticket}/merge", status_code=201)
     def merge(ticket: TicketId, body: bodies.MergeTickets, response: Response) -> Ticket:

@@ -22,6 +22,9 @@ _BEGINNING_BYTES = 100_000
 """How much of an email is read for its headers."""
 _EMAILS_AT_EACH_END = 100
 """Of a longer ticket the oldest and the newest emails are read: a machine may write thousands."""
+_MAX_SEARCHED_EMAILS = 500
+"""How many of the newest emails are searched for an address in copy. Recipients have no column."""
+_SEARCHED_BYTES = 20_000
 _DELIVERED_TO = ("delivered-to", "x-original-to", "envelope-to", "x-envelope-to")
 
 
@@ -95,6 +98,22 @@ def read_thread_emails(connection: Connection, settings: SupportSettings, ticket
             )
         )
     return emails
+
+
+def find_emails_naming(connection: Connection, address: str) -> list[int]:
+    """Return the numbers of customers' recent emails that have a lower-case address in To, Cc or Reply-To."""
+    c = messages.c
+    newest = select(c.message).where(c.state.in_(BY_CUSTOMER)).order_by(c.message.desc())
+    query = select(raw_messages.c.message, func.substr(raw_messages.c.data, 1, _SEARCHED_BYTES))
+    searched = raw_messages.c.message.in_(newest.limit(_MAX_SEARCHED_EMAILS))
+    found = []
+    for message, compressed in connection.execute(query.where(searched)):
+        beginning = zlib.decompressobj().decompress(compressed or b"", _SEARCHED_BYTES)
+        if address.encode() in beginning.lower():  # parsing the headers of every email would be slow
+            named = parse_addresses(parse_headers(beginning)[0], "to", "cc", "reply-to")
+            if address in map(str.lower, named):
+                found.append(message)
+    return found
 
 
 def _read_headers(compressed: bytes | None) -> Headers:
