@@ -9,6 +9,7 @@ import pytest
 from msgspec import structs
 from sqlalchemy import Engine
 
+from garant.client import SUPPORT
 from services.billing.api import build_api
 from services.billing.subscriptions.quota_warnings import store_warning
 from services.support.api import build_api as build_support_api
@@ -214,5 +215,7 @@ def test_a_vendor_sees_a_sample_and_customers_get_an_invoice_with_their_address(
             support_database("sqlite", tmp_path_factory.mktemp("support")) as support,
             serve_api(build_support_api(support, SupportSettings(), TOKEN, CLOCK, list, list), "support"),
         ):
+            SUPPORT.post("/accounts/A-1/domains", {"domain": "muster.example"})
             garant("customer forget A-1")
+            assert SUPPORT.get("/accounts/A-1/domains")["added"] == []
         assert "no billing details of A-1" in refusal("customer show A-1")
