@@ -320,6 +320,7 @@ NOT_PERSONAL = {
     "portal_sessions": "digest contact address_digest",
     "contacts": "contact account subscription language mentioned author opt_out_token",
     "addresses": "contact",
+    "customer_domains": "domain account author",
     "messages": "mailbox raw_digest content_digest state reason ticket contact automatic decided_by",
     "notes": "ticket note author",
     "note_attachments": "note",
