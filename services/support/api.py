@@ -108,7 +108,7 @@ def build_api(
         outbox_routes(engine, clock, settings.sending_limits().per_day),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
         statement_routes(engine, settings, clock),
-        contact_routes(engine, clock),
+        contact_routes(engine, clock, settings),
         contact_import_routes(engine, clock),
         erasure_routes(engine, clock),
         staff_routes(engine),

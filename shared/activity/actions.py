@@ -102,7 +102,7 @@ _CAUSES = {
         "POST /portal/accounts/{}/tickets",
         "TicketOpened",
     ],
-    "ticket.answered": ["POST /tickets/{}/response", "FirstResponseSent"],
+    "ticket.answered": ["POST /tickets/{}/response", "POST /incident-tickets/replies", "FirstResponseSent"],
     "ticket.participants": ["POST /tickets/{}/participants"],
     "ticket.classified": ["POST /tickets/{}/kind", "TicketClassified"],
     "ticket.severity": ["POST /tickets/{}/severity", "SeverityChanged"],

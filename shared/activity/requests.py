@@ -42,6 +42,7 @@ _LISTS = {
     "POST /contact-imports": "contacts",
     "POST /imported-corrections": "corrections",
     "POST /rejections/resolve": "rejections",
+    "POST /incident-tickets/replies": "answered",
 }
 """Routes that change many objects, and the field that lists them."""
 LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}

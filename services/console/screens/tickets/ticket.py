@@ -121,15 +121,19 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
 def reply(request: StaffRequest, ticket: str) -> Response:
-    """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open."""
+    """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open. A new
+    severity is recorded after the response, which is thus judged by the deadline that the customer had."""
     text = request.form.text("text", 100_000)
-    if text and not _has_changed_meanwhile(request, ticket):
+    severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
+    if not request.form.errors and not _has_changed_meanwhile(request, ticket):
         with request.form.sending():
             copies_to = _read_copies(request)
             answer = {"text": text, "attachments": request.read_files("files"), "copies_to": copies_to}
             keep = {"keep_open": True} if request.form.values.get("then") == "keep" else {}
             request.support.call(RESPOND, ticket, body=answer | keep, key=request.form.key)
             _remember_copies(request, ticket, copies_to)
+            if severity:
+                request.support.call(CHANGE_SEVERITY, ticket, body={"severity": severity})
             if request.form.values.get("then") == "close":
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
             request.announce("tickets", ticket)
