@@ -63,6 +63,6 @@ def test_a_mail_is_acknowledged_with_its_deadline_and_work_on_it_leads_to_a_warn
     assert "logged: 165 min" in trial.garant("ticket", "log", ticket[0], "165").out
 
     def warned() -> bool:
-        return "% of your support hours" in trial.garant("demo", "inbox").out
+        return "quota" in trial.garant("outbox", "pending").out
 
-    trial.until(warned, "the customer is warned in writing")
+    trial.until(warned, "the warning to the customer waits its quarter of an hour for corrections")

@@ -30,6 +30,7 @@ from services.support.notifications.pending_notifications import ensure_notifica
 from services.support.tables import (
     SUPPORT_DATABASE,
     messages,
+    notifications,
     outbox,
     outgoing_emails,
     subscriptions,
@@ -173,6 +174,8 @@ class SupportService:
         self.emails: list[str] = []
         """The subjects of the emails that came in."""
         self.notifications = 0
+        self.quota_warnings = 0
+        """They stay pending, because they wait a quarter of an hour for corrections."""
         self.undecodable = 0
         self._deaths = Counter[str]()
         """How often the service died between the relay's answer about an email and storing it."""
@@ -238,7 +241,8 @@ class SupportService:
         self.undecodable += 1
         self.sla.publish(lambda journal: events.ResponseMissed("A-1", "S-1", f"LATE-{number}", late, journal))
         self._status_page.add(str(number).encode())
-        self.notifications += 3
+        self.notifications += 2
+        self.quota_warnings += 1
 
     def publish(self, topic: Topic, value: bytes) -> None:
         """Publish a record."""
@@ -260,12 +264,13 @@ class SupportService:
 
     def is_done(self) -> bool:
         """Whether everything that came in has been dealt with."""
-        accepted = outgoing_emails.c.state == "accepted"
+        accepted = (outgoing_emails.c.state == "accepted") & (outgoing_emails.c.purpose != "alert")
         return (
             self._mail_queue.is_empty()
             and self._status_page.is_empty()
             and count_rows(self.engine, tickets) == len(self.emails)
             and count_rows(self.engine, outgoing_emails, accepted) == len(self.emails) + self.notifications
+            and count_rows(self.engine, notifications, notifications.c.kind == "quota") == self.quota_warnings
             and count_rows(self.engine, outbox, outbox.c.sent_at.is_(None)) == 0
         )
 
@@ -301,7 +306,8 @@ class SupportService:
         assert all((event.account, event.subscription) == ("A-1", "S-1") for event in opened)  # type: ignore[union-attr]
         assert len({event.ticket for event in opened}) == len(opened) == len(self.emails)  # type: ignore[union-attr]
         sent = self.sent()
-        assert len(sent) == len(self.emails) + self.notifications
+        about_tickets = sum(one.startswith("<alert.") for one in sent)  # as many as there were bundles
+        assert len(sent) - about_tickets == len(self.emails) + self.notifications
         assert sent == Counter({message_id: 1 + self._deaths[message_id] for message_id in sent})
         dead = {record.headers[ORIGIN] for record in read_topic(self.kafka, DEAD_LETTERS)}
         assert len(dead) == self.undecodable

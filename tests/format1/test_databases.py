@@ -111,7 +111,7 @@ class Upgrade:
                 consumed.append(ConsumedEvent(topic, number, record.offset + shift, event, record.timestamp))
         write_due_notifications(engine, settings, self.clock)  # it does not wait for the consumer
         handle_events(engine, settings, consumed, self.clock)
-        self.clock.now += MINUTE
+        self.clock.now += 15 * MINUTE  # so long does a warning about the quota wait
         write_due_notifications(engine, settings, self.clock)
         with read_transaction(engine) as connection:
             return {one.id for one in select_due_emails(connection, self.clock(), 1_000, ())}

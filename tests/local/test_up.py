@@ -16,6 +16,7 @@ import pytest
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
 from garant.client import BILLING, STATUS, SUPPORT
+from garant.client.support.notifications import LIST_PENDING_NOTIFICATIONS
 from garant.client.tokens import read_token
 from garant.events import QuotaWarned, ResponseDue, ResponseMet
 from garant.events.codec import decode_emitted_event
@@ -110,10 +111,10 @@ def test_an_email_is_acknowledged_answered_worked_on_and_warned_of(garant: Garan
     garant("ticket", "classify", ticket, "account")
     garant("ticket", "log", ticket, "170")
 
-    eventually(lambda: "10 min" in garant("demo", "inbox"))
-    inbox = garant("demo", "inbox")
-    assert "We are looking into it." in inbox
-    assert inbox.count("% of your support hours") == 1  # one email for 75 and 90 % at once
+    eventually(lambda: "We are looking into it." in garant("demo", "inbox"))
+    # The warning waits a quarter of an hour for corrections.
+    eventually(lambda: [one.kind for one in SUPPORT.call(LIST_PENDING_NOTIFICATIONS)].count("quota") == 2)
+    assert "% of your support hours" not in garant("demo", "inbox")
 
     records = [record for topic in (DEADLINES, QUOTA) for record in read_topic(KafkaSettings(), topic)]
     # After a standstill the same may be published again.

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, select, update
 from garant import events
 from garant.client.support.notifications import Kind, PendingNotification, State
 from garant.events.codec import encode
-from garant.time import SECOND, Instant
+from garant.time import MINUTE, Instant
 from services.support.email.sending.outbox import cancel_emails
 from services.support.tables import PENDING, counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
@@ -35,9 +35,8 @@ NotifyingEvent = (
     | events.TermsNoticeDue
 )
 
-_QUOTA_DELAY_MS = 2 * SECOND
-"""One entry of work may cross several thresholds: by then they are all known, and one email tells the
-highest."""
+_QUOTA_DELAY_MS = 15 * MINUTE
+"""Staff have this long to correct a mistyped entry of work before the customer hears of it."""
 
 
 class ObsoleteNotification(Exception):
@@ -74,7 +73,7 @@ def handle_event(
             insert_missing(connection, notifications, [row])
 
     match event:
-        case events.QuotaWarned():
+        case events.QuotaWarned() | events.QuotaRestored():
             entry = (event.journal.partition, event.journal.offset)
             id = make_id("quota", event.subscription, event.year_starts_on, *entry, event.percent)
             notify("quota", id, event, _QUOTA_DELAY_MS)

@@ -40,13 +40,16 @@ def quota_values(
     language: Language,
     zone: str,
     response_times: bool = True,
+    is_corrected: bool = False,
 ) -> dict[str, Any]:
     """The quota of a subscription year from `since` to the day before `until`; `renews`: another year
-    with a quota follows; `response_times`: whether the email says that they stay as they are."""
+    with a quota follows; `response_times`: whether the email says that they stay as they are; `is_corrected`:
+    the email takes a warning back."""
     locale, left = email_locale(language), quota_minutes - used_minutes
     share = used_minutes * 100 // quota_minutes if quota_minutes else None
     return {
         "subscription": subscription,
+        "is_corrected": is_corrected,
         "zero": quota_minutes == 0,
         "percent": format_percent(threshold_percent, language),
         "share": "" if share is None else format_percent(share, language),

@@ -19,6 +19,7 @@ from services.support.contacts.contacts import list_notified_contacts
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_emails import queue_notice
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
+from services.support.notifications.quota_notices import QuotaUnsettled, settle_quota_notice
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import PlanAwaited, TermsUnknown, find_notice
@@ -86,7 +87,10 @@ def _write_notification(
     connection: Connection, settings: SupportSettings, row: Row[Any], now: Instant
 ) -> None:
     try:
-        values = _find_values(connection, settings, row, now)
+        values, recipients = _find_content(connection, settings, row, now)
+    except QuotaUnsettled as unsettled:
+        set_state(connection, row.notification, "pending", str(unsettled), unsettled.until)
+        return
     except TermsUnknown:
         retry_at = now + _RETRY_TERMS_MS
         set_state(connection, row.notification, "pending", "waits for the terms document", retry_at)
@@ -100,7 +104,6 @@ def _write_notification(
         metrics.NOTIFICATIONS.labels("cancelled").inc()
         return
     settings = apply_profile(connection, settings)
-    recipients = _find_recipients(connection, settings, row)
     written = [_write_email(connection, settings, row, recipient, values, now) for recipient in recipients]
     if not any(written):
         reason = "there is no recipient with a valid address"
@@ -111,20 +114,18 @@ def _write_notification(
     log.info("notification.written", notification=row.notification, emails=sum(written))
 
 
-def _find_recipients(connection: Connection, settings: SupportSettings, row: Row[Any]) -> Sequence[Recipient]:
-    if row.kind in ("at-risk", "missed"):
-        return [
-            Recipient(address, "", settings.staff_language)
-            for address in list_ticket_staff(connection, settings)
-        ]
+def _list_contacts(connection: Connection, account: str) -> list[Recipient]:
     return [
         Recipient(contact.addresses[0], contact.name, contact.language, contact.contact)
-        for contact in list_notified_contacts(connection, row.account)
+        for contact in list_notified_contacts(connection, account)
     ]
 
 
-def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any], now: Instant) -> Values:
-    """The values of the email as they are now. Raises ObsoleteNotification and TermsUnknown."""
+def _find_content(
+    connection: Connection, settings: SupportSettings, row: Row[Any], now: Instant
+) -> tuple[Values, Sequence[Recipient]]:
+    """The values of the email as they are now, and its recipients. Raises ObsoleteNotification, and
+    TermsUnknown, PlanAwaited or QuotaUnsettled if the email has to wait."""
     event, zone = decode_emitted_event(row.event.encode()), local_zone(connection, settings)
     match event:
         case events.QuotaWarned():
@@ -140,11 +141,17 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
                 _check_warning(row, ticket, is_about_resolution(event))
             severity = None if ticket is None else ticket.severity
             names, url = read_severity_words(connection, now), settings.console_url
-            return lambda language: deadline_values(event, severity, language, zone, url, names[language])
+            language = apply_profile(connection, settings).staff_language
+            values = deadline_values(event, severity, language, zone, url, names[language])
+            staff = [Recipient(address, "", language) for address in list_ticket_staff(connection, settings)]
+            return lambda _: values, staff
         case events.TermsNoticeDue():
             notice = find_notice(connection, event, local_date(now, zone))
             default = apply_profile(connection, settings).default_language
-            return lambda one: terms_values(event, notice.terms, one, notice.before, notice.plans, default)
+            return (
+                lambda one: terms_values(event, notice.terms, one, notice.before, notice.plans, default),
+                _list_contacts(connection, row.account),
+            )
     raise AssertionError(f"nobody is notified of {type(event).__name__}")
 
 
@@ -162,25 +169,17 @@ def _check_warning(row: Row[Any], ticket: Row[Any], is_resolution: bool) -> None
 
 def _find_quota(
     connection: Connection, settings: SupportSettings, row: Row[Any], event: events.QuotaWarned, now: Instant
-) -> Values:
-    """The quota as it is now. If one entry of work crossed several thresholds, only the highest is notified
-    of."""
+) -> tuple[Values, Sequence[Recipient]]:
+    """The quota as it is now, and the contacts to tell. Raises ObsoleteNotification and QuotaUnsettled."""
     if not accepted_terms(connection).is_promised_on(event.year_starts_on):
         raise ObsoleteNotification("no quota was promised for that year")
     c = quotas.c
     same_year = (c.subscription == event.subscription) & (c.year_starts_on == event.year_starts_on)
     year = connection.execute(select(quotas).where(same_year)).one()
-    crossed = {int(percent) for percent in year.warned.split(",") if percent}
-    if event.percent not in crossed:
-        raise ObsoleteNotification("the quota was restored")
-    c = notifications.c
-    same_entry = c.notification.startswith(row.notification.rpartition("/")[0] + "/", autoescape=True)
-    others = select(c.event).where(same_entry, c.state != "cancelled")
-    for other in connection.execute(others).scalars():
-        warned = decode_emitted_event(other.encode())
-        percent = warned.percent if isinstance(warned, events.QuotaWarned) else 0
-        if percent > event.percent and percent in crossed:
-            raise ObsoleteNotification(f"the same work crossed {percent} %, which has its own notification")
+    misinformed = settle_quota_notice(connection, row, event, year, now)
+    recipients = _list_contacts(connection, row.account)
+    if misinformed and not (recipients := [one for one in recipients if one.contact in misinformed]):
+        raise ObsoleteNotification("the contacts who were warned get no notifications any more")
     subscription = connection.execute(
         select(subscriptions).where(subscriptions.c.subscription == event.subscription)
     ).one_or_none()
@@ -198,19 +197,24 @@ def _find_quota(
     if renews and read_terms(connection, event.subscription, year_ends_on).quota is None:
         renews = response_times = False  # other terms follow, of which this email says nothing
     names = read_subscription_names(connection, event.account, today)
-    return lambda language: quota_values(
-        names.get(event.subscription, event.subscription),
-        event.percent,
-        year.used_minutes,
-        year.quota_minutes,
-        event.year_starts_on,
-        until,
-        renews=renews,
-        as_of=now,
-        language=language,
-        zone=zone,
-        response_times=response_times,
-    )
+
+    def values(language: Language) -> dict[str, Any]:
+        return quota_values(
+            names.get(event.subscription, event.subscription),
+            event.percent,
+            year.used_minutes,
+            year.quota_minutes,
+            event.year_starts_on,
+            until,
+            renews=renews,
+            as_of=now,
+            language=language,
+            zone=zone,
+            response_times=response_times,
+            is_corrected=bool(misinformed),
+        )
+
+    return values, recipients
 
 
 def _write_email(

@@ -71,7 +71,7 @@ class Support:
         with write_transaction(self.engine) as connection:
             record_event(connection, event, self.clock)
 
-    def write(self, wait_ms: int = 3 * SECOND) -> list[str]:
+    def write(self, wait_ms: int = 15 * MINUTE) -> list[str]:
         """Let time pass and write what is due then; returns the ids of all emails."""
         self.clock.now = Instant(self.clock.now + wait_ms)
         write_due_notifications(self.engine, self.settings, self.clock)

@@ -1,0 +1,91 @@
+"""Decide which changes of a quota the customer is told of, so that every email about it is true.
+
+Each threshold that is crossed or restored causes a notification. Those of one subscription year wait for the
+latest among them. Then at most one becomes a warning, and at most one takes earlier warnings back.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Connection, Row, select
+
+from garant import events
+from garant.events.codec import decode_emitted_event
+from services.support.email.sending.outbox import cancel_emails
+from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
+from services.support.tables import PENDING, notifications, outgoing_emails
+
+_TAKEN_BACK = "the warning was taken back"
+
+_Notices = list[tuple[Row[Any], events.QuotaWarned]]
+"""Rows of `notifications`, each with its event."""
+
+
+class QuotaUnsettled(Exception):
+    """The quota has changed again, and staff may correct that change `until` this instant (ms)."""
+
+    def __init__(self, until: int) -> None:
+        super().__init__("waits for corrections of the latest work")
+        self.until = until
+
+
+def settle_quota_notice(
+    connection: Connection, row: Row[Any], event: events.QuotaWarned, year: Row[Any], now: int
+) -> set[str] | None:
+    """Decide about a notification that is due; `year` is its row of `quotas`. Returns None for a warning,
+    which all contacts get. For a restored quota, it takes the untrue warnings back and returns the contacts
+    who got them. Raises QuotaUnsettled and ObsoleteNotification."""
+    c, prefix = notifications.c, make_id("quota", event.subscription, event.year_starts_on) + "/"
+    of_year = select(notifications).where(c.notification.startswith(prefix, autoescape=True))
+    others: _Notices = [
+        (other, cause)
+        for other in connection.execute(of_year.where(c.notification != row.notification))
+        if isinstance(cause := decode_emitted_event(other.event.encode()), events.QuotaWarned)
+        and cause.subscription == event.subscription  # SQLite's LIKE ignores case
+    ]
+    until = max((other.next_attempt_at for other, _ in others if other.state == "pending"), default=now)
+    if until > now:
+        raise QuotaUnsettled(until)
+    crossed = {int(percent) for percent in year.warned.split(",") if percent}
+    warnings = [
+        (other, cause)
+        for other, cause in others
+        if not isinstance(cause, events.QuotaRestored)
+        and other.state != "cancelled"
+        and other.reason != _TAKEN_BACK
+    ]
+    if isinstance(event, events.QuotaRestored):
+        sent = [(other, cause) for other, cause in warnings if other.state == "written"]
+        return _take_back(connection, event, [one for one in sent if one[1].percent not in crossed], year)
+    if event.percent not in crossed:
+        raise ObsoleteNotification("the quota was restored")
+    # Earlier releases took no warning back. So a warning of the same threshold counts only if the customer
+    # has not been below that threshold for longer than the delay.
+    was_brief = any(
+        isinstance(cause, events.QuotaRestored) and other.next_attempt_at >= row.recorded_at
+        for other, cause in others
+    )
+    for other, cause in warnings:
+        is_same = cause.percent == event.percent and (was_brief or other.state in PENDING)
+        if is_same or (cause.percent > event.percent and cause.percent in crossed):
+            raise ObsoleteNotification(f"another notification warns of {cause.percent} %")
+    return None
+
+
+def _take_back(
+    connection: Connection, restored: events.QuotaRestored, untrue: _Notices, year: Row[Any]
+) -> set[str]:
+    """Mark the `untrue` warnings, and return the contacts who got one. Raises ObsoleteNotification."""
+    if restored.percent not in {warned.percent for _, warned in untrue}:
+        raise ObsoleteNotification("no warning has to be taken back")
+    for row, _ in untrue:
+        cancel_emails(connection, row.notification, _TAKEN_BACK)
+        set_state(connection, row.notification, "written", _TAKEN_BACK)
+    # Where only the quota has grown, as with a higher price, the warning was true.
+    corrected = [row.notification for row, warned in untrue if year.used_minutes < warned.used_minutes]
+    c = outgoing_emails.c
+    arrived = select(c.contact).where(c.notification.in_(corrected), c.state == "accepted")
+    if contacts := set(connection.scalars(arrived)):
+        return contacts
+    raise ObsoleteNotification("no contact got a warning about time that was corrected")
