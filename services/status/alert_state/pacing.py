@@ -8,8 +8,9 @@ from collections.abc import Iterable, Sequence
 from garant.client.support.staff_alerts import SETTLED_MINUTES
 from garant.time import HOUR, MINUTE
 from services.status.alert_state.checkpoints import Checkpoints, Finding, RecentAlerts, checkpoint_of
+from shared.alerts.pacing import BURST as BURST
+from shared.alerts.pacing import is_flooding
 
-BURST, _BURST_WITHIN_MS, _AFTER_BURST_MS = 5, 30 * MINUTE, 5 * MINUTE
 SETTLED_MS = SETTLED_MINUTES * MINUTE
 SAME_OUTAGE_MS = 15 * MINUTE
 """How long customers wait for each other who cross a threshold later than the first ones, in the same
@@ -34,7 +35,7 @@ def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
         return False
     if finding.outage_at is not None and finding.outage_at <= times[-1] and now - times[-1] < SAME_OUTAGE_MS:
         return True
-    return len(times) == BURST and now - times[0] < _BURST_WITHIN_MS and now - times[-1] < _AFTER_BURST_MS
+    return is_flooding(times, now)
 
 
 def note_sent(finding: Finding, checkpoints: Checkpoints, now: int) -> Checkpoints:
