@@ -27,6 +27,7 @@ from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.roll_forward.api import roll_forward_routes
+from services.billing.customers.name_handover import hand_over_names
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.customers.seller.store import with_chosen_issuer
@@ -194,6 +195,7 @@ async def _run(
         "unconfirmed credits": lift_holds(),
         "terms": terms.run(),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
+        "names": hand_over_names(engine, support, partial(heartbeat.beat, "names")),
         "invoices": _issue_invoices(rules, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "customer emails": send_customer_emails(
             engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")

@@ -14,6 +14,7 @@ from garant import events
 from garant.time import Instant
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.inbox.ingest_email import NO_UID, ingest_email
+from services.support.notifications.ticket_news import HISTORY_MAILBOX
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from services.support.tickets.replies import answer_ticket
@@ -31,7 +32,7 @@ def open_database(settings: SupportSettings, home: Path) -> Engine:
 def receive_email(engine: Engine, settings: SupportSettings, raw: bytes, at: int) -> str | None:
     """Ingests an email as if the mail server had received it. Returns its ticket, if it has one."""
     fetched = FetchedEmail(0, NO_UID, Instant(at), len(raw), raw)
-    handled = ingest_email(engine, settings, "history", fetched, fixed_clock(at))
+    handled = ingest_email(engine, settings, HISTORY_MAILBOX, fetched, fixed_clock(at))
     return handled.ticket if handled else None
 
 

@@ -66,6 +66,19 @@ PERSONAL = {
 ERASED = "erased"
 """The reason of an email whose content was erased."""
 
+NEW_REPLY = "is_news AND state IN ('joined', 'released')"
+"""The emails in `messages` that staff may have to hear of. A query uses their index only with this text."""
+
+
+def _partial_index(name: str, condition: str, *columns: str) -> Index:
+    return Index(name, *columns, sqlite_where=text(condition), postgresql_where=text(condition))
+
+
+def _news_column() -> Column[bool]:
+    """True until `ticket_news.py` has decided who hears of the row. Rows of earlier releases are no news."""
+    return Column("is_news", Boolean, nullable=False, default=True, server_default=false())
+
+
 counters = Table(
     "counters",
     metadata,
@@ -74,7 +87,8 @@ counters = Table(
 )
 """The last number given out for emails, tickets and events, without gaps: a counter's row stays locked until
 the transaction that got a number ends. "notifications.begin" is an instant: nobody is notified of what was
-recorded before it."""
+recorded before it. The names that begin with "news." are the instants of the last emails about new tickets
+and replies."""
 
 contacts = Table(
     "contacts",
@@ -220,6 +234,8 @@ tickets = Table(
     Column("severity_is_assumed", Boolean, nullable=False, server_default=false()),
     Column("outage", JSON(none_as_null=True)),
     Column("incident", JSON(none_as_null=True)),
+    _news_column(),
+    _partial_index("tickets_to_announce", "is_news", "number"),
     Index("tickets_by_status", "status", "due_at"),
     Index("tickets_by_time", "received_at", "ticket"),
     Index("tickets_by_deadline_revision", "deadline_revision", "covered"),
@@ -345,6 +361,8 @@ messages = Table(
     Column("decided_by", String(200)),
     Column("is_note", Boolean, nullable=False, server_default=false()),
     Column("adds_copies", Boolean, nullable=False, server_default=false()),
+    _news_column(),
+    _partial_index("messages_to_announce", NEW_REPLY, "message"),
     UniqueConstraint("mailbox", "uidvalidity", "uid", name="ingested_once"),
     CheckConstraint(
         "state IN ('opened', 'joined', 'staff', 'repeat', 'automatic', 'bounce', 'sent-by-us',"
@@ -470,10 +488,6 @@ TO_BE_PACKED = (
 """Larger emails would take much time and memory, for little gain. Links to sign in are not kept."""
 
 
-def _partial_index(name: str, condition: str, *columns: str) -> Index:
-    return Index(name, *columns, sqlite_where=text(condition), postgresql_where=text(condition))
-
-
 outgoing_emails = Table(
     "outgoing_emails",
     metadata,
@@ -522,6 +536,31 @@ set where the id is "incident/INCIDENT/UPDATE/RECIPIENT".
 
 Once an email is `packed`, its `data` is empty, and only `read_emails` has it; NULL still means erased. `base`
 is the email that it was compressed against, and a base names its `series` while it has room for more."""
+
+staff_email_tickets = Table(
+    "staff_email_tickets",
+    metadata,
+    Column("email", String(300), primary_key=True),
+    Column("ticket", String(200), primary_key=True, index=True),
+    Column("severity", String(20), nullable=False),
+    Column("subject_digest", String(64), nullable=False, index=True),
+)
+"""The tickets that each of the `outgoing_emails` to staff names, with the severity that they had then.
+`subject_digest` is the SHA-256 of the email's subject, by which a reply without references is recognised."""
+
+ticket_email_opt_outs = Table(
+    "ticket_email_opt_outs", metadata, Column("digest", String(64), primary_key=True)
+)
+"""The staff who want no emails about new tickets and replies, by the SHA-256 of their address."""
+
+customer_names = Table(
+    "customer_names",
+    metadata,
+    Column("account", String(200), primary_key=True),
+    Column("name", Text, nullable=False),
+)
+"""Billing's names of the customers, for emails to staff. Billing replaces them all when one changes or is
+erased."""
 
 staff = Table(
     "staff",

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from urllib.parse import quote
 
 from msgspec import Struct
 
+from garant.client.support.help_desks import NO_SLA
 from garant.client.support.staff_alerts import (
     SETTLED_MINUTES,
     AlertedTarget,
@@ -131,6 +132,18 @@ def describe_expiry(certificate: str, at: int, now: int, zone: str, language: La
     return locale.text(key, name=certificate, at=locale.instant(at, zone))
 
 
+def name_customer(account: str, names: Mapping[str, str], locale: Locale) -> str:
+    """The customer's name, or else the id of the account; "no customer" for a stranger's account."""
+    return locale.text("no_customer") if account == NO_SLA else _short(names.get(account, account))
+
+
+def name_origin(account: str, names: Mapping[str, str], locale: Locale) -> str:
+    """Whose a ticket is, as it follows the ticket's id in a sentence: "from Acme", or "with no customer"."""
+    if account == NO_SLA:
+        return locale.text("from_no_customer")
+    return locale.text("from_customer", name=name_customer(account, names, locale))
+
+
 def _page(screen: str, id: str) -> str:
     return f"/{screen}/{quote(id, safe='')}"
 
@@ -156,7 +169,7 @@ class _Writer:
         return self._locale.listing([*shown, *more])
 
     def customer(self, account: str, subscription: str = "") -> str:
-        name = _short(self._alert.customer_names.get(account, account))
+        name = name_customer(account, self._alert.customer_names, self._locale)
         return name if subscription in ("", account) else f"{name} ({_short(subscription)})"
 
     def customers(self, about: BudgetsUsed | OutagesNearCredit | TerminationRightsGained) -> str:
@@ -216,14 +229,14 @@ class _Writer:
         severity, first = terms_locale(self._locale.language).severity_names["down"], about.tickets[0]
         if about.count > 1:
             return self.text("tickets", n=self._locale.number(about.count), severity=severity)
-        return self.text(
-            "ticket", severity=severity, ticket=_short(first.ticket), account=self.customer(first.account)
-        )
+        origin = name_origin(first.account, self._alert.customer_names, self._locale)
+        return self.text("ticket", about=severity, ticket=_short(first.ticket), origin=origin)
 
     def tickets_rows(self, about: UrgentTickets) -> Iterator[Row]:
         for one in about.tickets:
             key = "ticket_raised" if one.was_raised else "ticket_received"
-            how = self.text(key, account=self.customer(one.account), at=self.time(one.at))
+            origin = name_origin(one.account, self._alert.customer_names, self._locale)
+            how = self.text(key, origin=origin[0].upper() + origin[1:], at=self.time(one.at))
             yield _short(one.ticket), f"{how} {self._deadline(one)}"
         yield from self._others(about.count, about.tickets)
 

@@ -28,6 +28,7 @@ from tests.shared.apis import APIS
 from tests.support.helper import add_subscription
 
 CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/alerts/test", "/search")
+OWN_PREFERENCES = ("/ticket-emails",)
 SIGN_IN = ("/sessions", "/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
@@ -35,6 +36,7 @@ BETWEEN_SERVICES = {
     *("POST /notifications/customers", "POST /notifications/opt-outs", "DELETE /incident-emails/{}"),
     *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups", "POST /backups/failure"),
     "PUT /outages",
+    "PUT /customer-names",
 }
 
 
@@ -52,7 +54,7 @@ def test_every_changing_route_and_event_has_an_action_in_every_language():
         name_route(method.upper(), path.replace("{change}", verb))
         for service in APIS
         for path, methods in build_api(service).openapi()["paths"].items()
-        if not any(part in path for part in CHANGE_NOTHING + SIGN_IN)
+        if not any(part in path for part in CHANGE_NOTHING + SIGN_IN + OWN_PREFERENCES)
         for method in methods.keys() - {"get"}
         for verb in ("close", "reopen", "withdraw")
     }

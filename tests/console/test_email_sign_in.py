@@ -15,7 +15,7 @@ from cli.local.ports import free_port
 from cli.platform.check_outside import _diagnose_links
 from cli.platform.check_settings import ServiceInputs
 from garant.client import SUPPORT
-from garant.client.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
+from garant.client.support.staff import LIST_STAFF, LIST_TICKET_EMAILS, PUT_STAFF_MEMBER
 from garant.errors import Conflict, NotFound
 from garant.time import HOUR, MINUTE
 from services.console.access.roles import roles_of
@@ -33,7 +33,7 @@ from tests.commands.helper import garant, run
 from tests.console.conftest import find_accessibility_problems, follow_main_action
 from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.console.portal import new_portal, read_link
-from tests.support.helper import TOKEN, empty_tables, serve_api, support_database, support_settings
+from tests.support.helper import STAFF, TOKEN, empty_tables, serve_api, support_database, support_settings
 from tests.support.installation.test_sign_in import do
 
 PUBLIC, EVE, MAX = "https://console.acme.example", "eve@acme.example", "max@acme.example"
@@ -279,3 +279,21 @@ def test_after_a_restore_only_a_new_printed_link_works_until_somebody_confirms(v
     garant("archive review --confirm")
     ask(engine, wall_clock())
     assert len(emails(engine)) == 1
+
+
+def test_each_person_switches_their_own_emails_about_tickets(visit, tmp_path):
+    def switched_off():
+        return [one.address for one in SUPPORT.call(LIST_TICKET_EMAILS) if not one.is_on]
+
+    staff(f"invite {MAX} --role auditor")
+    browser, path = visit(staff(f"link {MAX}")), "/people/ticket-emails"
+    assert change(browser, path, address=MAX).status_code == 303
+    assert change(browser, path, address=STAFF).status_code == 404
+    assert switched_off() == [MAX]
+    assert f"{MAX} does not get these emails." in browser.get("/people").text
+    change(browser, path, address=MAX, on="yes")
+    local = new_console(tmp_path, wall_clock, local_sign_in=True)
+    sign_in(local, "anna")  # who has no address, so only the settings say where her emails go
+    assert change(local, path, address=MAX).status_code == 404
+    assert change(local, path, address=STAFF).status_code == 303
+    assert switched_off() == [STAFF]

@@ -24,6 +24,15 @@ class StaffMember(Answer):
     """Whether the person may sign in by a link."""
 
 
+class TicketEmails(Answer):
+    """Whether an address of staff gets emails about new tickets and customers' replies."""
+
+    address: str
+    is_on: bool
+    is_support: bool
+    """False if the address is told only of replies in the tickets that are assigned to its owner."""
+
+
 class StaffLink(Answer):
     url: str
 
@@ -61,6 +70,8 @@ REQUEST_STAFF_LINK = Endpoint("POST", "/staff/sign-in-links", NoneType)
 START_STAFF_SESSION = Endpoint("POST", "/staff/sessions", StaffSession)
 CHECK_STAFF_SESSION = Endpoint("POST", "/staff/sessions/check", StaffMember)
 END_STAFF_SESSION = Endpoint("POST", "/staff/sessions/end", NoneType)
+LIST_TICKET_EMAILS = Endpoint("GET", "/ticket-emails", list[TicketEmails])
+SWITCH_TICKET_EMAILS = Endpoint("PUT", "/ticket-emails", NoneType)
 LIST_REPLY_TEMPLATES = Endpoint("GET", "/reply-templates", list[ReplyTemplate])
 PUT_REPLY_TEMPLATE = Endpoint("PUT", "/reply-templates/{template}", ReplyTemplate)
 DELETE_REPLY_TEMPLATE = Endpoint("DELETE", "/reply-templates/{template}", NoneType)

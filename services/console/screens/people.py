@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from fastapi import HTTPException
 from fastapi.responses import Response
 
@@ -17,7 +19,38 @@ SCREEN = Screen("people", position=11, shortcut="u", parent="settings")
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     people = [one for one in request.support.call(staff.LIST_STAFF) if one.roles != []]
-    return request.render("list.html", people=people, roles=list(Role))
+    switches = _list_own_switches(request, people)
+    return request.render("list.html", people=people, roles=list(Role), switches=switches)
+
+
+@SCREEN.post("/ticket-emails", *Role)
+def switch_ticket_emails(request: StaffRequest) -> Response:
+    """Switches the emails about new tickets and replies on or off for one of the person's own addresses."""
+    address, is_on = request.form.values.get("address"), "on" in request.form.values
+    with request.form.sending():
+        people = request.support.call(staff.LIST_STAFF)
+        if address not in {one.address for one in _list_own_switches(request, people)}:
+            raise HTTPException(404)
+        request.support.call(staff.SWITCH_TICKET_EMAILS, body={"address": address, "is_on": is_on})
+        return _done(request, "ticket_emails_on" if is_on else "ticket_emails_off")
+    return show(request)
+
+
+def _list_own_switches(
+    request: StaffRequest, people: Sequence[staff.StaffMember]
+) -> list[staff.TicketEmails]:
+    """The addresses for which the person may switch emails: their own. The settings can name addresses that
+    belong to nobody known, such as a team's list. Those are for admins, and for people without an address."""
+    if not request.uses("tickets"):
+        return []
+    known = {one.person: one.email.lower() for one in people if one.email and one.roles != []}
+    own = known.get(request.person.id)
+    may_switch_others = own is None or request.person.has(Role.ADMIN)
+    return [
+        one
+        for one in request.support.call(staff.LIST_TICKET_EMAILS)
+        if one.address == own or (may_switch_others and one.address not in known.values())
+    ]
 
 
 @SCREEN.post("", Role.ADMIN)

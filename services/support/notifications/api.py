@@ -20,9 +20,11 @@ from garant.client.support.notifications import (
     PendingNotification,
     QueuedEmails,
 )
+from garant.client.support.staff import TicketEmails
 from garant.client.support.staff_alerts import StaffAlert
 from services.support.email.sending.outbox import cancel_waiting, erase_statements
 from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
+from services.support.notifications.customer_names import store_customer_names
 from services.support.notifications.incident_emails import (
     choose_recipients,
     opt_out,
@@ -35,6 +37,7 @@ from services.support.notifications.invoice_emails import (
     queue_invoice_email,
 )
 from services.support.notifications.pending_notifications import list_pending
+from services.support.notifications.recipients import list_ticket_emails, switch_ticket_emails
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
@@ -42,8 +45,14 @@ from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.people.erase_contact import erase_emails
 from shared.database import Clock, read_transaction, write_transaction
-from shared.requests.support.customer_emails import CreditEmail, StatementCorrection, StatementEmail
+from shared.requests.support.customer_emails import (
+    CreditEmail,
+    CustomerNames,
+    StatementCorrection,
+    StatementEmail,
+)
 from shared.requests.support.invoice_email import DeliveryQuery, InvoiceEmail
+from shared.requests.support.staff import TicketEmailSwitch
 from shared.requests.support.status_notifications import (
     CustomerAccounts,
     CustomerNotifications,
@@ -109,6 +118,24 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         """Email an alert of the status service to staff. Each goes out once, however often it is sent."""
         with write_transaction(engine) as connection:
             return queue_alert(connection, settings, body, clock)
+
+    @routes.get("/ticket-emails")
+    def ticket_emails() -> list[TicketEmails]:
+        """The addresses of staff, and whether each gets emails about new tickets and customers' replies."""
+        with read_transaction(engine) as connection:
+            return list_ticket_emails(connection, settings)
+
+    @routes.put("/ticket-emails", status_code=204, response_class=Response)
+    def switch_emails(body: TicketEmailSwitch) -> None:
+        """Switch those emails on or off for an address. Deadline warnings, handovers and alerts stay on."""
+        with write_transaction(engine) as connection:
+            switch_ticket_emails(connection, body.address, is_on=body.is_on)
+
+    @routes.put("/customer-names", status_code=204, response_class=Response)
+    def put_customer_names(body: CustomerNames) -> None:
+        """Store billing's names of the customers, for emails to staff."""
+        with write_transaction(engine) as connection:
+            store_customer_names(connection, body)
 
     @routes.post("/invoice-emails")
     def queue_invoice(body: InvoiceEmail) -> InvoiceEmailState:

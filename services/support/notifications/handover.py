@@ -6,15 +6,17 @@ from urllib.parse import quote
 
 from sqlalchemy import Connection
 
+from services.support.email.reading.own_addresses import is_our_mailbox
 from services.support.email.writing.translations import severity_names
 from services.support.installation.profile.store import apply_profile
+from services.support.notifications.customer_names import read_customer_names
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.staff_alerts import email_staff
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
 from services.support.tickets.ticket_commands import find_person
 from services.support.tickets.ticket_events import get_ticket, note_customer_message
-from shared.alerts.wording import AlertText, alert_locale
+from shared.alerts.wording import AlertText, alert_locale, name_origin
 from shared.clock import Clock
 
 
@@ -29,15 +31,19 @@ def hand_over(connection: Connection, settings: SupportSettings, ticket: str, cl
     is_due = row.due_at is not None and row.responded_at is None
     names = severity_names(locale.language) | read_severity_words(connection, clock())[locale.language]
     values = {
-        "subject": row.contact and row.subject,  # an email is erased with a contact, never with a stranger
+        "subject": row.subject,
         "severity": names[row.severity],
         "response_due": is_due and locale.instant(row.due_at, local_zone(connection, settings)),
         "assigned_by": by,
     }
-    # With the ticket's number in brackets, a reply to this email would be passed on to the customer.
-    title = locale.text("assigned", ticket=ticket, account=row.account, name=name)
+    origin = name_origin(row.account, read_customer_names(connection, [row.account]), locale)
+    title = locale.text("assigned", ticket=ticket, origin=origin, name=name)
     rows = [(locale.text(key), value) for key, value in values.items() if value]
     text = AlertText(title, rows, f"/tickets/{quote(ticket, safe='')}", locale.text("console"))
     key = f"{ticket} {row.assignee} {row.assigned_at}"
-    to = [address] if address else list_ticket_staff(connection, settings)
-    email_staff(connection, settings, key, "assigned", text, clock, row.contact, to)
+    to = (
+        [address]
+        if address and not is_our_mailbox(address, settings)
+        else list_ticket_staff(connection, settings)
+    )
+    email_staff(connection, settings, key, "assigned", text, clock, to=to, named=[row])

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, delete, select
 
 from garant.choices import Role
+from garant.client.support.staff import TicketEmails
 from garant.email_address import is_valid_address
 from garant.time import HOUR
+from services.support.email.reading.own_addresses import is_our_mailbox
+from services.support.installation.sign_in.links import digest_of
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails
+from services.support.tables import outgoing_emails, ticket_email_opt_outs
+from shared.database import insert_missing
 
 
 def list_invited(connection: Connection, role: Role | None) -> list[str]:
@@ -30,12 +34,42 @@ def list_alert_recipients(
     connection: Connection, settings: SupportSettings, role: Role | None = None
 ) -> Sequence[str]:
     """Who gets an alert that is meant for `role`; without one, who gets any alert."""
-    return settings.alert_to or settings.staff or list_invited(connection, role)
+    return _without_mailbox(settings.alert_to or settings.staff or list_invited(connection, role), settings)
 
 
 def list_ticket_staff(connection: Connection, settings: SupportSettings) -> Sequence[str]:
     """Who is told of tickets' deadlines and handovers."""
-    return settings.staff or list_invited(connection, Role.SUPPORT) or settings.alert_to
+    addresses = settings.staff or list_invited(connection, Role.SUPPORT) or settings.alert_to
+    return _without_mailbox(addresses, settings)
+
+
+def _without_mailbox(addresses: Sequence[str], settings: SupportSettings) -> Sequence[str]:
+    """Leave out our own mailbox, unless nobody else would be warned: a vendor of one person may read it."""
+    others = [address for address in addresses if not is_our_mailbox(address, settings)]
+    return others if 0 < len(others) < len(addresses) else addresses
+
+
+def list_ticket_emails(connection: Connection, settings: SupportSettings) -> list[TicketEmails]:
+    """The addresses that can be told of new tickets or replies, in lower case. Our own mailbox never is."""
+    support = {address.lower() for address in list_ticket_staff(connection, settings)}
+    assignable = {one.email.lower() for one in find_staff(connection) if one.email and one.roles != []}
+    opted_out = set(connection.scalars(select(ticket_email_opt_outs.c.digest)))
+    return [
+        TicketEmails(
+            address=address, is_on=digest_of(address) not in opted_out, is_support=address in support
+        )
+        for address in sorted(support | assignable)
+        if is_valid_address(address) and not is_our_mailbox(address, settings)
+    ]
+
+
+def switch_ticket_emails(connection: Connection, address: str, *, is_on: bool) -> None:
+    """Store whether the address wants emails about new tickets and replies."""
+    row = {"digest": digest_of(address.lower())}
+    if is_on:
+        connection.execute(delete(ticket_email_opt_outs).filter_by(**row))
+    else:
+        insert_missing(connection, ticket_email_opt_outs, [row])
 
 
 def receives_alerts(connection: Connection, address: str, now: int) -> bool:

@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import structlog
 from msgspec.structs import replace
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, Row, select
 
 from garant.choices import Role
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import AlertReceipt
 from garant.client.support.staff_alerts import ConditionChanged, IbanChanged, StaffAlert, UrgentTickets
+from services.support.email.reading.threads import ticket_ids_in
 from services.support.email.sending.outbox import queue_email
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import write_email
 from services.support.installation.profile.store import apply_profile
+from services.support.notifications.customer_names import read_customer_names
 from services.support.notifications.pending_notifications import make_id
 from services.support.notifications.recipients import list_alert_recipients
 from services.support.settings import SupportSettings
-from services.support.tables import staff, tickets
+from services.support.tables import outgoing_emails, staff, staff_email_tickets, tickets
+from services.support.tickets.people.staff_emails import record_named_tickets
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_alert
 from shared.database import Clock, lock_name
+from shared.database.long_lists import select_in
 from shared.database.text_search import is_storable
 
 log = structlog.get_logger()
@@ -51,16 +56,16 @@ def queue_alert(
         if name not in (None, about.author):  # staff IDs say nothing to the reader
             named = about.model_copy(update={"author": f"{name} ({about.author})"})
             alert = alert.model_copy(update={"about": named})
-    text, locale = describe_alert(alert, settings.staff_language), alert_locale(settings.staff_language)
-    subject, contact = _find_subject(connection, alert)
-    if subject:
-        text = replace(text, rows=[*text.rows, (locale.text("subject"), subject)])
+    text = describe_alert(alert, settings.staff_language)
     role = (
         about.condition.role if isinstance(about, ConditionChanged) else _ROLES.get(about.type.split(".")[0])
     )
     to = list_alert_recipients(connection, settings, role)
-    ids = email_staff(connection, settings, alert.alert, about.type, text, clock, contact, to)
-    return AlertReceipt(state="queued" if ids else "no recipient", emails=ids)
+    if isinstance(about, UrgentTickets):
+        ids = _email_urgent_tickets(connection, settings, alert, about, clock, to)
+    else:
+        ids = email_staff(connection, settings, alert.alert, about.type, text, clock, to=to)
+    return AlertReceipt(state="queued" if to else "no recipient", emails=ids)
 
 
 def email_staff(
@@ -72,8 +77,14 @@ def email_staff(
     clock: Clock,
     contact: str | None = None,
     to: Sequence[str] = (),
+    named: Sequence[Row[Any]] = (),
+    footer: Sequence[str] = (),
 ) -> list[str]:
-    """Queue `text` for `to`, or else the recipients of alerts, once for `alert`. Returns the emails' ids."""
+    """Queue `text` for `to`, or else the recipients of alerts, once for `alert`. Returns the emails' ids.
+
+    `named` are the rows of the tickets that the text names; see `record_named_tickets` for the lock that the
+    caller needs. `footer` are the paragraphs at the end.
+    """
     settings = apply_profile(connection, settings)
     addresses = dict.fromkeys(one.lower() for one in to or list_alert_recipients(connection, settings))
     language, locale = settings.staff_language, alert_locale(settings.staff_language)
@@ -82,25 +93,67 @@ def email_staff(
         "rows": list(text.rows),
         "link_label": text.link_label + locale.text("colon"),
         "url": settings.console_url and settings.console_url + text.path,
+        "footer": [locale.text("reply_is_internal"), *footer] if named else footer,
     }
     rendered = render_email("alert", language, values, _LONGEST_VALUE)
+    if ticket_ids_in(rendered.subject):  # with "[T-000017]", a reply could be passed on to that customer
+        rendered = replace(rendered, subject=rendered.subject.replace("[", "(").replace("]", ")"))
     ids = [make_id("alert", alert, f"staff:{address}") for address in addresses]
     for id, address in zip(ids, addresses, strict=True):
         email = write_email(settings, "alert", id, Recipient(address, "", language), rendered, clock())
         if queue_email(connection, id, "alert", email, contact=contact):
+            record_named_tickets(connection, id, rendered.subject, named)
             log.info("alert.queued", email=id, type=kind)
     return ids
 
 
-def _find_subject(connection: Connection, alert: StaffAlert) -> tuple[str, str | None]:
-    """The subject of the alert's ticket, and the contact who wrote it. An email is erased with one contact,
-    so one about several tickets, or about a stranger's, has no subject."""
-    if not isinstance(alert.about, UrgentTickets) or alert.about.count > 1:
-        return "", None
-    lock_name(connection, "contacts")  # nobody may be erased meanwhile
-    c, ticket = tickets.c, alert.about.tickets[0]
-    if not is_storable(ticket.ticket + ticket.account):
-        return "", None
-    is_it = (c.ticket == ticket.ticket) & (c.account == ticket.account) & c.contact.is_not(None)
-    row = connection.execute(select(c.subject, c.contact).where(is_it)).one_or_none()
-    return (row.subject, row.contact) if row and row.subject else ("", None)
+def list_told(connection: Connection, ticket_ids: Iterable[str]) -> list[Row[Any]]:
+    """Who has got or will get an email that names one of the tickets. Each row has the email's `id`,
+    `recipient` and `created_at`, the `ticket`, and the `severity` that the ticket had then."""
+    sent, named = outgoing_emails.c, staff_email_tickets.c
+    query = select(sent.id, sent.recipient, sent.created_at, named.ticket, named.severity)
+    query = query.join(staff_email_tickets, named.email == sent.id)
+    return select_in(
+        connection, query.where(sent.state.in_(("waiting", "accepted"))), named.ticket, ticket_ids
+    )
+
+
+def _email_urgent_tickets(
+    connection: Connection,
+    settings: SupportSettings,
+    alert: StaffAlert,
+    about: UrgentTickets,
+    clock: Clock,
+    to: Sequence[str],
+) -> list[str]:
+    """Queue the alert with the tickets' subjects. It leaves out the tickets that a recipient already knows
+    to be urgent, usually from the email about a new ticket."""
+    lock_name(connection, "contacts")
+    listed = {one.ticket: one for one in about.tickets if is_storable(one.ticket + one.account)}
+    found = select_in(connection, select(tickets), tickets.c.ticket, listed)
+    rows = {row.ticket: row for row in found if row.account == listed[row.ticket].account}
+    names = read_customer_names(connection, (one.account for one in listed.values())) | alert.customer_names
+    known = {
+        (told.recipient, told.ticket)
+        for told in list_told(connection, rows)
+        if told.severity == "down" and told.created_at >= listed[told.ticket].at
+    }
+    locale, unlisted, ids = alert_locale(settings.staff_language), about.count - len(about.tickets), []
+    for address in dict.fromkeys(one.lower() for one in to):
+        news = [one for one in about.tickets if (address, one.ticket) not in known]
+        if not news and unlisted <= 0:
+            continue
+        news = news or about.tickets  # nothing says whether the recipient knows of the unlisted tickets
+        theirs = about.model_copy(update={"tickets": news, "count": len(news) + unlisted})
+        text = describe_alert(
+            alert.model_copy(update={"about": theirs, "customer_names": names}), locale.language
+        )
+        named, lines = [rows[one.ticket] for one in news if one.ticket in rows], list(text.rows)
+        for place, one in enumerate(news):  # the text begins with a row for each ticket
+            if one.ticket in rows and (subject := rows[one.ticket].subject):
+                lines[place] = lines[place][0], f"{locale.text('quoted', text=subject)}. {lines[place][1]}"
+        text = replace(text, rows=lines)
+        ids += email_staff(
+            connection, settings, alert.alert, about.type, text, clock, to=[address], named=named
+        )
+    return ids

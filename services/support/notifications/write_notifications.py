@@ -16,18 +16,24 @@ from garant.events.codec import decode_emitted_event
 from garant.time import MINUTE, SECOND, Instant
 from services.support import metrics
 from services.support.contacts.contacts import list_notified_contacts
+from services.support.email.reading.parse_email import parse_email
+from services.support.email.sending.outbox import get_email
 from services.support.installation.profile.store import apply_profile
 from services.support.notifications.customer_emails import queue_notice
+from services.support.notifications.customer_names import read_customer_names
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
 from services.support.notifications.quota_notices import QuotaUnsettled, settle_quota_notice
 from services.support.notifications.recipients import list_ticket_staff
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import PlanAwaited, TermsUnknown, find_notice
+from services.support.notifications.ticket_news import announce_tickets
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import accepted_terms, local_zone, read_severity_words
 from services.support.subscriptions.plans import read_subscription_names, read_terms
 from services.support.tables import PENDING, notifications, quotas, subscriptions, tickets
 from services.support.tickets.apply_events import is_about_resolution
+from services.support.tickets.people.staff_emails import record_named_tickets
+from shared.alerts.wording import alert_locale, name_customer
 from shared.calendar import add_months, local_date, term_of
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.queues import rest_until_work, run_queue, select_due
@@ -55,9 +61,14 @@ async def write_notifications(
     progress: Callable[[], None],
     is_released: IsReleased = lambda _: True,
 ) -> None:
-    """Write the emails of notifications until cancelled. Raises what the database raises."""
-    write = partial(asyncio.to_thread, write_due_notifications, engine, settings, clock, is_released)
-    await run_queue(write, progress, rest_until_work(engine, _LOOK_EVERY_S))
+    """Write the emails of notifications, and those about new tickets and replies, until cancelled. Raises
+    what the database raises."""
+
+    def write() -> int:
+        announce_tickets(engine, settings, clock)
+        return write_due_notifications(engine, settings, clock, is_released)
+
+    await run_queue(partial(asyncio.to_thread, write), progress, rest_until_work(engine, _LOOK_EVERY_S))
 
 
 def write_due_notifications(
@@ -143,6 +154,9 @@ def _find_content(
             names, url = read_severity_words(connection, now), settings.console_url
             language = apply_profile(connection, settings).staff_language
             values = deadline_values(event, severity, language, zone, url, names[language])
+            customers = read_customer_names(connection, [event.account])
+            values["account"] = name_customer(event.account, customers, alert_locale(language))
+            values["ticket_subject"] = ticket and ticket.subject
             staff = [Recipient(address, "", language) for address in list_ticket_staff(connection, settings)]
             return lambda _: values, staff
         case events.TermsNoticeDue():
@@ -228,7 +242,9 @@ def _write_email(
     """Queue the email to one person. Returns False if none can be sent to that address."""
     id = f"{row.notification}/{make_id(to.contact or 'staff:' + to.address)}"
     about = {"account": row.account, "notification": row.notification}
-    return (
-        queue_notice(connection, settings, id, row.kind, to, values(to.language), now, (), **about)
-        is not None
-    )
+    is_new = queue_notice(connection, settings, id, row.kind, to, values(to.language), now, (), **about)
+    if is_new and row.ticket is not None:
+        named = connection.execute(select(tickets).where(tickets.c.ticket == row.ticket)).all()
+        subject = parse_email(get_email(connection, id).data).subject
+        record_named_tickets(connection, id, subject, named)
+    return is_new is not None

@@ -1,5 +1,5 @@
 """The emails that billing asks support to send to an account's contacts: `POST /statement-emails`,
-`POST /statement-corrections` and `POST /credit-emails`."""
+`POST /statement-corrections` and `POST /credit-emails`. Also the names that billing gives to support."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pydantic import Base64Bytes, BaseModel, Field
 
 from garant.choices import LANGUAGES, Language
 from shared.requests.support.invoice_email import MAX_PDF_BYTES
-from shared.web.api import AnyId
+from shared.web.api import AnyId, ShortText
 
 MOST_CREDITS = 100
 """In one email."""
@@ -68,3 +68,10 @@ class CreditEmail(BaseModel):
     credits: list[AnnouncedCredit] = Field(max_length=MOST_CREDITS)
     tax: Tax = Field(default="vat", description="The tax that the amounts do not include")
     products: dict[str, str] = Field(default={}, description="The product names of subscriptions, by id")
+
+
+class CustomerNames(BaseModel):
+    """A page of the names of all customers."""
+
+    names: dict[AnyId, ShortText] = Field(description="The names by account")
+    is_first: bool = Field(description="Whether all names that were sent before this page are forgotten")

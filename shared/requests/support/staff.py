@@ -53,6 +53,11 @@ class Invitation(StaffRoles):
     language: Language | None = Field(default=None, description="Of the email; without it none is sent")
 
 
+class TicketEmailSwitch(RequestBody):
+    address: EmailAddress
+    is_on: bool
+
+
 class StaffLinkRequest(RequestBody):
     address: EmailAddress
     browser: str = Field(pattern=r"^[A-Za-z0-9_-]{43}$", description="A secret from the browser's cookie")

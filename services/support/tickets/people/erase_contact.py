@@ -15,9 +15,10 @@ import re
 import zlib
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
+from typing import Any
 
 import structlog
-from sqlalchemy import Column, Connection, Engine, and_, delete, func, or_, select, update
+from sqlalchemy import Column, Connection, Engine, Row, and_, delete, func, or_, select, update
 
 from garant.client.support.contacts import ErasedContact, KnownPerson
 from garant.errors import InvalidRequest, NotFound
@@ -36,12 +37,14 @@ from services.support.tables import (
     notes,
     outgoing_emails,
     raw_messages,
+    staff_email_tickets,
     ticket_words,
     tickets,
 )
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import remove_people
 from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.people.staff_emails import list_staff_emails
 from services.support.tickets.ticket_events import email_origin, follow_move
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.database.erasure import address_pattern, count_mentions, overwrite_free_pages
@@ -51,6 +54,7 @@ log = structlog.get_logger()
 
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
 """States of emails that are erased where they name the person: nobody else's words in them matter."""
+_MESSAGE_ID = re.compile(rb"<[^<>\s]{1,250}>")
 _DROP_OLD_WORDS = "INSERT INTO ticket_words (ticket_words) VALUES ('optimize')"
 
 
@@ -137,7 +141,9 @@ def _erase(
     """Erase what belongs to `its_addresses`. Emails with a `former` one are only listed: it may have been
     shared, and others may still write from it."""
     # Outside the transaction: it reads every email, and others come in meanwhile.
-    naming = _messages_naming(engine, its_addresses, former)
+    with read_transaction(engine) as connection:
+        to_staff = list_staff_emails(connection, _tickets_and_messages(connection, contact, its_addresses)[0])
+    naming = _messages_naming(engine, its_addresses, former, {row.message_id for row in to_staff})
     with write_transaction(engine) as connection:
         lock_inbox(connection)
         lock_name(connection, "contacts")
@@ -145,8 +151,11 @@ def _erase(
         its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
         # Where one was merged into somebody else's, nothing tells any more about whom of the two staff wrote.
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}
-        for ticket in sorted(threads):
+        to_staff = list_staff_emails(connection, threads)
+        untold = _tickets_in_waiting(connection, to_staff) - threads
+        for ticket in sorted(threads | untold):
             lock_name(connection, ticket)
+        _announce_again(connection, untold)
         of_nobody = _messages_of_nobody(connection, threads)
         from_strangers = {number for number, state in of_nobody.items() if state in BY_CUSTOMER}
         its_messages |= of_nobody.keys() - from_strangers
@@ -162,7 +171,7 @@ def _erase(
             addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
             messages=_empty_messages(connection, its_messages),
             tickets=_empty_subjects(connection, its_tickets),
-            emails=_empty_sent_emails(connection, contact, its_addresses, threads),
+            emails=_empty_sent_emails(connection, contact, its_addresses, threads, to_staff),
             # After its messages were emptied:
             mentioned=_list_mentioned(connection, contact, {*naming, *from_strangers}),
             left_on_disk=False,
@@ -262,9 +271,13 @@ def _empty_subjects(connection: Connection, its_tickets: Iterable[str]) -> int:
 
 
 def _empty_sent_emails(
-    connection: Connection, contact: str, its_addresses: list[str], threads: Iterable[str]
+    connection: Connection,
+    contact: str,
+    its_addresses: list[str],
+    threads: Iterable[str],
+    to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty what we sent to the person, and copies of it; returns how many emails."""
+    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails."""
     c = outgoing_emails.c
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
@@ -275,17 +288,36 @@ def _empty_sent_emails(
     for some in in_parts(threads):
         copies = c.ticket.in_(some) & (c.purpose == "copy")
         connection.execute(update(outgoing_emails).where(copies).values(contact=contact))
+    for some in in_parts(row.id for row in to_staff):
+        connection.execute(update(outgoing_emails).where(c.id.in_(some)).values(contact=contact))
     return erase_recipient(connection, contact)
 
 
-def _messages_naming(engine: Engine, its_addresses: list[str], former: Sequence[str]) -> dict[int, bool]:
-    """The emails in which one of the addresses stands anywhere, and whether they are erased for that."""
+def _tickets_in_waiting(connection: Connection, to_staff: Iterable[Row[Any]]) -> set[str]:
+    """The tickets that are named in those of the emails to staff that have not been sent yet."""
+    c, waiting = staff_email_tickets.c, {row.id for row in to_staff if row.state == "waiting"}
+    return {row.ticket for row in select_in(connection, select(c.ticket), c.email, waiting)}
+
+
+def _announce_again(connection: Connection, untold: Iterable[str]) -> None:
+    """Make news again of other people's tickets and replies, whose email is erased before it was sent."""
+    for some in in_parts(untold):
+        for table in (tickets, messages):
+            connection.execute(update(table).where(table.c.ticket.in_(some)).values(is_news=True))
+
+
+def _messages_naming(
+    engine: Engine, its_addresses: list[str], former: Sequence[str], to_staff: Iterable[str]
+) -> dict[int, bool]:
+    """The emails in which one of the addresses stands anywhere, and whether they are erased for that. An
+    email outside of tickets also counts if it has one of the Message-IDs `to_staff`, as a bounce does."""
+    message_ids = {message_id.lower().encode() for message_id in to_staff}
     present = [one.encode() for one in its_addresses]
     wanted = [*present, *(one.encode() for one in former)]
-    if not wanted:
+    if not wanted and not message_ids:
         return {}
     c = messages.c
-    query = select(c.message, c.state, c.sender, c.subject, c.text, raw_messages.c.data).outerjoin(
+    query = select(c.message, c.state, c.ticket, c.sender, c.subject, c.text, raw_messages.c.data).outerjoin(
         raw_messages, raw_messages.c.message == c.message
     )
     naming: dict[int, bool] = {}
@@ -294,8 +326,10 @@ def _messages_naming(engine: Engine, its_addresses: list[str], former: Sequence[
             parsed = "\n".join(filter(None, (row.sender, row.subject, row.text))).lower().encode()
             raw = zlib.decompress(row.data).lower() if row.data else b""
             named = [one for one in wanted if one in parsed or one in raw]
-            if named:
-                naming[row.message] = row.state in _ERASED_IF_NAMED and any(one in present for one in named)
+            quotes = row.ticket is None and not message_ids.isdisjoint(_MESSAGE_ID.findall(raw))
+            if named or quotes:
+                is_theirs = quotes or any(one in present for one in named)
+                naming[row.message] = row.state in _ERASED_IF_NAMED and is_theirs
     return naming
 
 

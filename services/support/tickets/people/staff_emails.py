@@ -1,20 +1,69 @@
-"""Which tickets our emails to staff are about."""
+"""Which tickets our emails to staff are about: for the replies to these emails, and for erasing them."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Sequence
+from hashlib import sha256
 from typing import Any
 
-from sqlalchemy import Select, select
+from sqlalchemy import Connection, Row, Select, case, func, select
 
-from services.support.tables import notifications, outgoing_emails
+from services.support.email.reading.parse_email import ParsedEmail
+from services.support.tables import notifications, outgoing_emails, staff_email_tickets, tickets
+from shared.database import insert_missing
+from shared.database.long_lists import select_in
+
+_sent, _named = outgoing_emails.c, staff_email_tickets.c
+_TO_STAFF = _sent.purpose.in_(("alert", "at-risk", "missed"))
+
+
+def record_named_tickets(connection: Connection, email: str, subject: str, named: Sequence[Row[Any]]) -> None:
+    """Note that an email with this subject names these rows of `tickets`. The caller has held the lock
+    "contacts" since before it read the rows, so that no requester was erased meanwhile."""
+    its_own = {"email": email, "subject_digest": _digest(subject.split())}
+    rows = [its_own | {"ticket": row.ticket, "severity": row.severity} for row in named]
+    insert_missing(connection, staff_email_tickets, rows)
 
 
 def select_staff_emails(message_ids: Collection[str]) -> Select[Any]:
-    """The query for those of the Message-IDs that are of our emails to staff, each with its ticket."""
-    sent = outgoing_emails.c
+    """The query for those of the Message-IDs that are of our emails to staff, each with its ticket. The
+    ticket is NULL for an email about several tickets, or about none."""
+    only_ticket = select(case((func.count() == 1, func.min(_named.ticket)))).where(_named.email == _sent.id)
     return (
-        select(sent.message_id, notifications.c.ticket)
-        .join(notifications)
-        .where(sent.message_id.in_(message_ids), sent.purpose.in_(("at-risk", "missed")))
+        select(_sent.message_id, func.coalesce(notifications.c.ticket, only_ticket.scalar_subquery()))
+        .outerjoin_from(outgoing_emails, notifications)
+        .where(_sent.message_id.in_(message_ids), _TO_STAFF)
     )
+
+
+def find_repeated_subject(connection: Connection, subject: str) -> str | None:
+    """The Message-ID of an email to staff about tickets whose subject is the end of `subject`. Replies,
+    forwards and absence notices put their own words before the subject, and some have no references."""
+    words = subject.split()
+    endings = [_digest(words[start:]) for start in range(len(words))]
+    query = select(_sent.message_id).join(staff_email_tickets, _named.email == _sent.id)
+    return connection.scalar(query.where(_named.subject_digest.in_(endings)).limit(1))
+
+
+def find_answered_staff_email(connection: Connection, parsed: ParsedEmail) -> str | None:
+    """The Message-ID of an email to staff that `parsed` answers or forwards."""
+    referenced: str | None = connection.scalar(select_staff_emails(parsed.references).limit(1))
+    return referenced or find_repeated_subject(connection, parsed.subject)
+
+
+def list_staff_emails(connection: Connection, threads: Iterable[str]) -> list[Row[Any]]:
+    """The emails to staff that name one of the tickets, or a ticket that was moved or merged into one. Each
+    row has an email's `id`, `message_id` and `state`."""
+    found, latest = set[str](), set(threads)
+    while latest:
+        found |= latest
+        moved = select_in(connection, select(tickets.c.ticket), tickets.c.moved_to, latest)
+        latest = {row.ticket for row in moved} - found
+    query = select(_sent.id, _sent.message_id, _sent.state).join(
+        staff_email_tickets, _named.email == _sent.id
+    )
+    return select_in(connection, query.distinct(), _named.ticket, found)
+
+
+def _digest(words: Sequence[str]) -> str:
+    return sha256(" ".join(words).encode()).hexdigest()

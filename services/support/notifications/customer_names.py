@@ -1,0 +1,27 @@
+"""The copy of billing's customer names, by which emails to staff say whose a ticket is."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from sqlalchemy import Connection, delete, select
+
+from services.support.tables import customer_names
+from shared.database import lock_name, upsert_all
+from shared.database.long_lists import select_in
+from shared.requests.support.customer_emails import CustomerNames
+
+
+def store_customer_names(connection: Connection, page: CustomerNames) -> None:
+    """Store a page of billing's names. The first page removes all earlier names."""
+    lock_name(connection, "customer names")
+    if page.is_first:
+        connection.execute(delete(customer_names))
+    rows = [{"account": account, "name": name} for account, name in page.names.items()]
+    upsert_all(connection, customer_names, rows)
+
+
+def read_customer_names(connection: Connection, accounts: Iterable[str]) -> dict[str, str]:
+    """The names of those accounts that have one."""
+    rows = select_in(connection, select(customer_names), customer_names.c.account, set(accounts))
+    return {row.account: row.name for row in rows}

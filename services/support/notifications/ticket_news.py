@@ -1,0 +1,188 @@
+"""Email staff about new tickets and about customers' replies.
+
+Every new row of `tickets` and `messages` is marked as news, however it came in. One transaction removes the
+marks and queues the emails, so neither a crash nor a second instance loses or repeats any. News that has to
+wait is bundled with whatever joins it.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import structlog
+from sqlalchemy import Connection, Engine, Row, Select, func, select, text, update
+
+from garant.time import DAY, SECOND
+from services.support.email.writing.translations import severity_names
+from services.support.installation.profile.store import apply_profile
+from services.support.notifications.customer_names import read_customer_names
+from services.support.notifications.news_wording import News, describe_news, sort_by_urgency
+from services.support.notifications.recipients import list_ticket_emails
+from services.support.notifications.staff_alerts import email_staff, list_told
+from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone, read_severity_words
+from services.support.tables import NEW_REPLY, counters, mailbox_connections, messages, ticket_events, tickets
+from services.support.tickets.people.staff_emails import find_repeated_subject
+from services.support.tickets.ticket_commands import find_person
+from services.support.tickets.ticket_events import email_origin, get_ticket, is_from_help_desk, opening_email
+from shared.alerts.pacing import BURST, is_flooding
+from shared.alerts.wording import alert_locale
+from shared.database import Clock, lock_name, read_transaction, upsert, write_transaction
+from shared.database.long_lists import in_parts, select_in
+from shared.runtime.failpoints import failpoint
+
+log = structlog.get_logger()
+
+HISTORY_MAILBOX = "history"
+"""The mailbox of emails that are recorded as of a past time. Nobody is told of them."""
+
+_GATHER_MS = 3 * SECOND
+"""By then a new ticket usually has its deadline."""
+_STALE_MS = DAY
+
+_t, _m = tickets.c, messages.c
+_OPENING = select(ticket_events).where(ticket_events.c.ticket == _t.ticket).order_by(ticket_events.c.sequence)
+_OPENED_AT = _OPENING.with_only_columns(ticket_events.c.recorded_at).limit(1).scalar_subquery()
+_OPENED_BY = _OPENING.with_only_columns(ticket_events.c.author).limit(1).scalar_subquery()
+_NEW_TICKETS = select(tickets, func.coalesce(_OPENED_AT, 0).label("at"), _OPENED_BY.label("author")).where(
+    text("is_news")
+)
+_NEW_REPLIES: Select[Any] = (
+    select(_m.message, _m.ticket, _m.subject, _m.is_note, _m.automatic, _m.mailbox, _m.received_at)
+    .add_columns(_m.decided_at, _m.decided_by, func.coalesce(_m.decided_at, _m.ingested_at).label("at"))
+    .where(text(NEW_REPLY))
+)
+
+_Found = Iterator[tuple[News, str | None]]
+"""News, each with the id of the member of staff who caused it and so knows of it."""
+
+
+def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
+    """Queue the emails about what is new, unless it has to wait. Raises what the database raises."""
+    with read_transaction(engine) as connection:
+        if _find_free_slot(connection, clock()) is None:
+            return
+    with write_transaction(engine) as connection:
+        lock_name(connection, "contacts")  # nobody may be erased meanwhile, and instances take turns
+        if (slot := _find_free_slot(connection, now := clock())) is None:
+            return
+        # A row that is being changed is left for the next round: waiting for it could end in a deadlock.
+        opened, replies = (
+            connection.execute(query.with_for_update(of=table, skip_locked=True, key_share=True)).all()
+            for query, table in ((_NEW_TICKETS, tickets), (_NEW_REPLIES, messages))
+        )
+        found = [*_choose_tickets(connection, opened, now), *_choose_replies(connection, replies, now)]
+        if found and _email_news(connection, apply_profile(connection, settings), found, clock):
+            upsert(connection, counters, {"name": slot, "last": now})
+        for key, rows in ((_t.ticket, opened), (_m.message, replies)):
+            for some in in_parts(getattr(row, key.name) for row in rows):
+                connection.execute(update(key.table).where(key.in_(some)).values(is_news=False))
+        failpoint("notifications.writing")
+
+
+def _find_free_slot(connection: Connection, now: int) -> str | None:
+    """The counter in which to note the time of the next emails; None if none may be written now. Urgent
+    tickets are paced apart, so that a busy half hour does not delay the first report of an outage."""
+    opened = connection.execute(_NEW_TICKETS).all()
+    waiting_since = [row.at for row in (*opened, *connection.execute(_NEW_REPLIES))]
+    if not waiting_since or 0 <= now - min(waiting_since) < _GATHER_MS:
+        return None
+    sort = "urgent" if any(row.severity == "down" for row in opened) else "other"
+    slots = [f"news.{sort}.{number}" for number in range(BURST)]
+    sent_at = {row.name: row.last for row in select_in(connection, select(counters), counters.c.name, slots)}
+    if is_flooding(sorted(sent_at.values()), now):
+        return None
+    return min(slots, key=lambda slot: sent_at.get(slot, 0))
+
+
+def _choose_tickets(connection: Connection, opened: Sequence[Row[Any]], now: int) -> _Found:
+    """Those of the new tickets that wait for staff. A ticket that only continues a known one is left out."""
+    earlier = select(_t.moved_to).where(~_t.is_news)
+    moved = {
+        row.moved_to for row in select_in(connection, earlier, _t.moved_to, (one.ticket for one in opened))
+    }
+    for row in opened:
+        if row.ticket in moved or row.responded_at is not None or not _is_ours_and_open(row):
+            continue
+        if (email := opening_email(connection, row)) is None:
+            is_news = now - row.received_at < _STALE_MS
+        else:
+            is_news = now - row.at < _STALE_MS and _is_new_email(connection, email)
+        if is_news:
+            yield News(row, is_reply=False), row.author
+
+
+def _choose_replies(connection: Connection, replies: Sequence[Row[Any]], now: int) -> _Found:
+    """The tickets in which one of the emails is a customer's reply that waits for staff."""
+    for email in replies:
+        if email.ticket is None or email.is_note or now - email.at >= _STALE_MS:
+            continue
+        row = get_ticket(connection, email.ticket)
+        is_reply = row.origin != email_origin(email.message) and email.automatic not in (
+            "auto-reply",
+            "bounce",
+        )
+        waits = _is_ours_and_open(row) and not row.waiting_for_customer
+        if is_reply and waits and _is_new_email(connection, email):
+            yield News(row, is_reply=True), email.decided_by
+
+
+def _is_ours_and_open(ticket: Row[Any]) -> bool:
+    return ticket.status == "open" and not is_from_help_desk(ticket.origin)
+
+
+def _is_new_email(connection: Connection, email: Row[Any]) -> bool:
+    """False for history, for a mailbox's backlog, and for an echo of an email to staff: if an address of
+    staff forwards to our mailbox, each email about the echo would come back as another one."""
+    connected_at = connection.scalar(
+        select(mailbox_connections.c.connected_at).filter_by(mailbox=email.mailbox)
+    )
+    # IMAP has whole seconds.
+    is_backlog = email.decided_at is None and email.received_at < (connected_at or 0) - SECOND
+    is_history = is_backlog or email.mailbox == HISTORY_MAILBOX
+    return not is_history and find_repeated_subject(connection, email.subject or "") is None
+
+
+def _email_news(
+    connection: Connection, settings: SupportSettings, found: Sequence[tuple[News, str | None]], clock: Clock
+) -> bool:
+    """Queue one email for each person who has news; returns whether there is any such person."""
+    locale, zone = alert_locale(settings.staff_language), local_zone(connection, settings)
+    severities = severity_names(locale.language) | read_severity_words(connection, clock())[locale.language]
+    customers = read_customer_names(connection, (one.ticket.account for one, _ in found))
+    footer = [
+        locale.text("switch_off"),
+        settings.console_url and f"{settings.console_url}/people#ticket-emails",
+    ]
+    key, by_address = f"news-{secrets.token_hex(8)}", _distribute(connection, settings, found)
+    for address, news in by_address.items():
+        text = describe_news(news, customers, severities, zone, locale, settings.console_url)
+        named = [one.ticket for one in news]  # also those that are only counted, in case it is erased unsent
+        email_staff(connection, settings, key, "news", text, clock, to=[address], named=named, footer=footer)
+    log.info("support.news.written", news=len(found), emails=len(by_address))
+    return bool(by_address)
+
+
+def _distribute(
+    connection: Connection, settings: SupportSettings, found: Sequence[tuple[News, str | None]]
+) -> dict[str, list[News]]:
+    """The news for each address, with each ticket once and the most urgent first. Whoever has had an alert
+    or a handover about a new ticket is not told of it again."""
+    readers = {one.address: one for one in list_ticket_emails(connection, settings)}
+    support = [address for address, reader in readers.items() if reader.is_support]
+    people = {person for one, author in found for person in (author, one.ticket.assignee) if person}
+    addresses: dict[str | None, str | None] = {one: find_person(connection, one)[1] for one in people}
+    told = {
+        (row.recipient, row.ticket) for row in list_told(connection, {one.ticket.ticket for one, _ in found})
+    }
+    by_address: dict[str, dict[str, News]] = defaultdict(dict)
+    for one, author in found:
+        ticket, assignee = one.ticket.ticket, addresses.get(one.ticket.assignee) or ""
+        for address in [assignee] if one.is_reply and assignee in readers else support:
+            knows = address == addresses.get(author) or (not one.is_reply and (address, ticket) in told)
+            if readers[address].is_on and not knows:
+                by_address[address].setdefault(ticket, one)
+    return {address: sort_by_urgency(list(news.values())) for address, news in by_address.items()}
