@@ -61,7 +61,8 @@ def describe_news(
     if len(news) == 1:
         key = "new_reply" if news[0].is_reply else "ticket" if news[0].is_urgent else "new_ticket"
         origin = name_origin(first.account, customers, locale)
-        title = text(key, ticket=first.ticket, origin=origin, about=first.subject or text("no_subject"))
+        about = first.subject or severities[first.severity]
+        title = text(key, ticket=first.ticket, origin=origin, about=about)
         values = {
             "customer": name_customer(first.account, customers, locale),
             "subject": first.subject,
