@@ -107,7 +107,7 @@ def _add_ticket(rows: Rows, number: int, count: int, accounts: Sequence[str], no
         {"ticket": ticket, "number": number, "account": account, "subscription": account, **state}
         | {"contact": contact, "language": "de", "subject": subject, "origin": f"email/{2 * number}"}
         | {"severity": "moderate", "kind": "bug" if number % 50 else "unclassified"}
-        | {"received_at": at, "covered": True}
+        | {"received_at": at, "covered": True, "is_news": False}
         | {"deadline_revision": 1, "due_at": at + DAY, "at_risk_at": at + DAY // 2, "acknowledged": True}
         | {"responded_at": at + HOUR if is_answered else None, "waiting_for_customer": is_answered}
     )

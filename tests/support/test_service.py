@@ -66,14 +66,14 @@ async def test_an_email_opens_a_ticket_and_its_deadline_reaches_the_sender(
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    customer, stranger = mail.new_user(), f"zoe@{BOUNCING_DOMAIN}"
+    customer, staff, stranger = mail.new_user(), mail.new_user(), f"zoe@{BOUNCING_DOMAIN}"
     opened = {"state": "opened"}
     opened_before = REGISTRY.get_sample_value("garant_support_emails_received_total", opened) or 0.0
     dead_before = count_dead_letters()
     for domain in ("demo.example", BOUNCING_DOMAIN):
         mail.set_verdict(domain, f"dkim=pass header.d={domain}")
     settings = mailbox_settings(mail).model_copy(
-        update={"port": free_port(), "smtp_host": mail.host, "smtp_port": mail.smtp_port}
+        update={"port": free_port(), "smtp_host": mail.host, "smtp_port": mail.smtp_port, "staff": (staff,)}
     )
     engine = open_engine(settings.engine_url(tmp_path), SUPPORT_DATABASE)
     migrate(engine, SUPPORT_DATABASE)
@@ -112,6 +112,7 @@ async def test_an_email_opens_a_ticket_and_its_deadline_reaches_the_sender(
         await asyncio.to_thread(deliver, "strange", sender=stranger)
         expected = {"opened": 2, "automatic": 1, "joined": 1, "bounce": 1}
         await until(lambda: Counter(row.state for row in rows(messages)) == expected)
+        await until(lambda: [one for one in mail.messages(staff) if b"T-000002" in one.raw])
         consumed, *_ = await until(lambda: collector.find("consume ResponseDue"))
         trace = await until(lambda: collector.find_complete_trace(consumed))
         metrics = await asyncio.to_thread(
@@ -141,7 +142,7 @@ async def test_an_email_opens_a_ticket_and_its_deadline_reaches_the_sender(
     text = " ".join(acknowledgement.get_body(("plain",)).get_content().split())
     assert format_instant(deadline.due_at, "Europe/Zurich", "it").replace("\xa0", " ") in text
     assert acknowledgement["In-Reply-To"] == "<slow@demo.example>"
-    assert {row.id: row.state for row in rows(outgoing_emails)} == {
+    assert {row.id: row.state for row in rows(outgoing_emails) if row.purpose != "alert"} == {
         "ticket/T-000001/acknowledgement": "accepted",
         "ticket/T-000002/uncovered": "bounced",
     }

@@ -132,7 +132,7 @@ def test_support_staff_hear_once_of_a_new_ticket_with_its_customer_subject_and_d
     assert set(emails) == {STAFF, MAX}  # and not our own mailbox
     assert emails[MAX].subject == "Nouveau ticket T-000001 de Acme SA : Export vide"
     assert emails[MAX].automatic == "auto-generated"
-    for part in ("Client: Acme SA", "27 novembre 2026", "/tickets/T-000001", "/people#ticket-emails"):
+    for part in ("Client: Acme SA", "17:00", "/tickets/T-000001", "/people#ticket-emails"):
         assert part in words(emails[MAX])
     assert desk.read(HOUR) == {}
     assert desk.http.get(f"/tickets/{ticket}").json()["emails"] == []
@@ -162,7 +162,7 @@ def test_whoever_enters_a_ticket_is_not_told_of_it(desk):
     desk.http.headers["Garant-Author"] = "bea"
     open_ticket(desk.http, account="C-9", subscription=None)
     assert {to: one.subject for to, one in desk.read().items()} == {
-        MAX: "Nouveau ticket T-000001 de C-9 : (sans objet)"
+        MAX: "Nouveau ticket T-000001 de C-9 : Dégradation sérieuse"
     }
 
 
