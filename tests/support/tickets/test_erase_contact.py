@@ -359,6 +359,7 @@ NOT_PERSONAL = {
     "rejection_offsets": "topic digest",
     "activity": "id action author subject account reason",
     "backup_failures": "reason",
+    "recent_outages": "report",
     "skipped_steps": "step author",
     "profile": "field value",
     "terms_records": "value",
