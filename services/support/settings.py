@@ -83,7 +83,7 @@ class SupportSettings(ServiceSettings):
     """Whether customers can open tickets in the portal. Empty: see `can_open_tickets`."""
     default_severity: Severity = "moderate"
     default_language: Language = "fr"
-    """The language for people who are not contacts."""
+    """The language for senders without a customer."""
     staff: Addresses = ()
     """Addresses of the people who answer tickets, separated by commas. They are told of first responses that
     are at risk or missed."""

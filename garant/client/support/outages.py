@@ -14,7 +14,9 @@ from garant.client.fields import Time
 class TicketOutage(Answer):
     """What was down for a subscription at some time, according to the probes."""
 
-    names: dict[Language, list[str]] = Field(description="The names of the components or targets, by language")
+    names: dict[Language, list[str]] = Field(
+        description="The names of the components or targets, by language"
+    )
     starts_at: Time
     ends_at: Time | None = Field(description="Null while something is still down")
 
