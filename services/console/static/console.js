@@ -398,7 +398,7 @@ if (document.body.dataset.person !== undefined) {
   document.addEventListener("paste", pasteFiles);
   document.addEventListener("change", ({ target }) => { if (target.matches("[data-keep-file]")) keepFile(target); });
   document.addEventListener("change", ({ target }) => {
-    if (target.matches("[data-tick-all]")) for (const box of target.form.querySelectorAll("li [type=checkbox]")) box.checked = target.checked;
+    if (target.matches("[data-tick-all]")) for (const box of target.form.querySelectorAll("li [type=checkbox]:enabled")) box.checked = target.checked;
     addUpTicked();
   });
   document.body.addEventListener("htmx:beforeSend", showProgress);

@@ -15,7 +15,12 @@ from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.time import HOUR
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
-from services.support.email.writing.translations import format_instant, severity_keywords, severity_names
+from services.support.email.writing.translations import (
+    email_locale,
+    format_instant,
+    severity_keywords,
+    severity_names,
+)
 from services.support.installation.profile.store import apply_profile
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
@@ -118,7 +123,7 @@ def _describe_outage(ticket: Row[Any], language: Language, zone: str) -> dict[st
         return None
     outage = TicketOutage.model_validate(stored)
     return {
-        "down": ", ".join(outage.names[language]),
+        "down": email_locale(language).listing(outage.names[language]),
         "since": format_instant(outage.starts_at, zone, language),
         "until": format_instant(outage.ends_at, zone, language) if outage.ends_at else "",
     }

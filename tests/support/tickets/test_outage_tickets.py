@@ -198,7 +198,7 @@ def acknowledge(inbox, ticket):
 def test_the_acknowledgement_says_what_is_down_and_links_to_the_public_incident(inbox, http, clock):
     report(http, clock(), incident=PAGE)
     text = acknowledge(inbox, write(inbox))
-    assert "Non disponibile da venerdì 27 novembre 2026 alle 09:50: Shop." in text
+    assert "interruzione che riguarda Shop da venerdì 27 novembre 2026 alle 09:50." in text
     assert PAGE in text
 
 
@@ -208,7 +208,7 @@ def test_a_private_incident_that_no_probe_noticed_links_to_the_portal_and_raises
     text = acknowledge(inbox, ticket)
     assert "Login lento" in text
     assert "https://portal.example/incidents/abc" in text
-    assert "Non disponibile" not in text
+    assert "interruzione" not in text
     assert severity(http, ticket) == "moderate"
 
 
