@@ -77,6 +77,8 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
         return _join(email, ticket)
     if parsed.automatic is not None and not context.is_from_customer:
         return Decision("quarantined", f"{_kind_of_machine(email)}, from an unknown sender")
+    if context.answers_staff_email and context.contact is None:
+        return Decision("quarantined", "it answers an email to staff, and belongs to no open ticket")
     if context.opened_lately >= settings.tickets_per_hour:
         why = f"this sender opened {context.opened_lately} tickets within an hour: is it a machine?"
         return Decision("quarantined", why)

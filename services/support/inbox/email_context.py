@@ -21,7 +21,11 @@ from services.support.settings import SupportSettings
 from services.support.tables import messages, tickets
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
-from services.support.tickets.people.staff_emails import select_staff_emails
+from services.support.tickets.people.staff_emails import (
+    find_answered_staff_email,
+    find_repeated_subject,
+    select_staff_emails,
+)
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
 from shared.database import lock_name
 
@@ -62,6 +66,8 @@ class EmailContext(Struct, frozen=True):
     earlier: Row[Any] | None = None
     opened_lately: int = 0
     domain_accounts: tuple[str, ...] = ()
+    answers_staff_email: bool = False
+    """Whether the email answers or forwards one of our emails to staff."""
 
     @property
     def is_from_customer(self) -> bool:
@@ -79,6 +85,7 @@ def read_context(
         _earlier_copy(connection, email.content_digest),
         _opened_lately(connection, email.sender, email.received_at),
         find_domain_accounts(connection, email),
+        answers_staff_email=find_answered_staff_email(connection, email.parsed) is not None,
     )
 
 
@@ -93,6 +100,8 @@ def read_referenced_tickets(
 ) -> tuple[ReferencedTicket, ...]:
     """The existing tickets that the email refers to, the likeliest first. They are locked. Without `settings`
     those of the environment hold."""
+    if repeated := find_repeated_subject(connection, parsed.subject):  # some mail programs drop In-Reply-To
+        parsed = replace(parsed, references=(repeated, *parsed.references))
     internal = _find_internal_emails(connection, parsed.references)
     named = list(dict.fromkeys([*referenced_ticket_ids(connection, parsed), *internal.values()]))
     if not named:

@@ -314,10 +314,10 @@ def test_a_reply_to_an_email_to_staff_never_reaches_a_customer_or_causes_an_emai
     handled = desk.write(subject, text="Encore eux.", sender=STAFF, more=references)
     assert (handled.is_note, handled.ticket) == ((False, None) if kind == "bundle" else (True, "T-000002"))
     for sender in (STAFF, IDA):
-        desk.write(subject, sender=sender, more=references)
-        desk.write(subject, sender=sender)
-        desk.write(f"Absence : {sent.subject}", sender=sender)
-    desk.write(f"TR: {sent.subject}", sender="bea@private.example")
+        for words_before, more in (("Re:", references), ("Re:", ()), ("Absence :", ()), ("TR:", ())):
+            again = desk.write(f"{words_before} {sent.subject}", sender=sender, more=more)
+            assert (again.state, again.ticket) == (handled.state, handled.ticket)
+    assert desk.write(f"TR: {sent.subject}", sender="bea@private.example").state == handled.state
     assert desk.read(HOUR) == {}
     assert [row.id for row in desk.rows(outgoing_emails) if row.purpose == "reply"] == []
     assert [one for one in desk.events() if isinstance(one, events.FirstResponseSent)] == []
