@@ -73,7 +73,7 @@ def handle_event(
             insert_missing(connection, notifications, [row])
 
     match event:
-        case events.QuotaWarned() | events.QuotaRestored():
+        case events.QuotaWarned():  # QuotaRestored is one, too
             entry = (event.journal.partition, event.journal.offset)
             id = make_id("quota", event.subscription, event.year_starts_on, *entry, event.percent)
             notify("quota", id, event, _QUOTA_DELAY_MS)

@@ -48,44 +48,65 @@ def settle_quota_notice(
     if until > now:
         raise QuotaUnsettled(until)
     crossed = {int(percent) for percent in year.warned.split(",") if percent}
-    warnings = [
-        (other, cause)
-        for other, cause in others
-        if not isinstance(cause, events.QuotaRestored)
-        and other.state != "cancelled"
-        and other.reason != _TAKEN_BACK
-    ]
     if isinstance(event, events.QuotaRestored):
-        sent = [(other, cause) for other, cause in warnings if other.state == "written"]
-        return _take_back(connection, event, [one for one in sent if one[1].percent not in crossed], year)
-    if event.percent not in crossed:
+        return _take_back(connection, event, others, crossed, year.used_minutes)
+    _check_warning(row, event, others, crossed)
+    return None
+
+
+def _list_standing(notices: _Notices) -> _Notices:
+    """The warnings that were neither cancelled nor taken back."""
+    return [
+        (row, cause)
+        for row, cause in notices
+        if not isinstance(cause, events.QuotaRestored)
+        and row.state != "cancelled"
+        and row.reason != _TAKEN_BACK
+    ]
+
+
+def _check_warning(row: Row[Any], warned: events.QuotaWarned, others: _Notices, crossed: set[int]) -> None:
+    """Raises ObsoleteNotification if the warning is untrue by now, or another warning says as much."""
+    if warned.percent not in crossed:
         raise ObsoleteNotification("the quota was restored")
-    # Earlier releases took no warning back. So a warning of the same threshold counts only if the customer
-    # has not been below that threshold for longer than the delay.
+    # If the quota was restored only during the delay, the earlier warning of this threshold still holds.
+    # An older one does not count: earlier releases restored quotas without marking their warnings.
     was_brief = any(
         isinstance(cause, events.QuotaRestored) and other.next_attempt_at >= row.recorded_at
         for other, cause in others
     )
-    for other, cause in warnings:
-        is_same = cause.percent == event.percent and (was_brief or other.state in PENDING)
-        if is_same or (cause.percent > event.percent and cause.percent in crossed):
+    for other, cause in _list_standing(others):
+        is_same = cause.percent == warned.percent and (was_brief or other.state in PENDING)
+        if is_same or (cause.percent > warned.percent and cause.percent in crossed):
             raise ObsoleteNotification(f"another notification warns of {cause.percent} %")
-    return None
 
 
 def _take_back(
-    connection: Connection, restored: events.QuotaRestored, untrue: _Notices, year: Row[Any]
+    connection: Connection, restored: events.QuotaRestored, others: _Notices, crossed: set[int], used: int
 ) -> set[str]:
-    """Mark the `untrue` warnings, and return the contacts who got one. Raises ObsoleteNotification."""
+    """Mark the warnings that are untrue with `used` minutes, and return the contacts who got one. Raises
+    ObsoleteNotification."""
+    standing = _list_standing(others)
+    untrue = [
+        (row, warned) for row, warned in standing if row.state == "written" and warned.percent not in crossed
+    ]
     if restored.percent not in {warned.percent for _, warned in untrue}:
         raise ObsoleteNotification("no warning has to be taken back")
     for row, _ in untrue:
         cancel_emails(connection, row.notification, _TAKEN_BACK)
         set_state(connection, row.notification, "written", _TAKEN_BACK)
     # Where only the quota has grown, as with a higher price, the warning was true.
-    corrected = [row.notification for row, warned in untrue if year.used_minutes < warned.used_minutes]
+    corrected = [row.notification for row, warned in untrue if used < warned.used_minutes]
     c = outgoing_emails.c
     arrived = select(c.contact).where(c.notification.in_(corrected), c.state == "accepted")
     if contacts := set(connection.scalars(arrived)):
         return contacts
+    if crossed and len(untrue) == len(standing):  # a lower warning, which gave way to these, is due after all
+        for row, warned in others:
+            if (
+                row.state == "cancelled"
+                and type(warned) is events.QuotaWarned
+                and warned.percent == max(crossed)
+            ):
+                set_state(connection, row.notification, "pending")
     raise ObsoleteNotification("no contact got a warning about time that was corrected")

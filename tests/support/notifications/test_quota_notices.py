@@ -95,6 +95,14 @@ def test_a_warning_that_the_relay_never_took_is_cancelled_instead(engine):
     assert quota.emails() == {}
 
 
+def test_a_true_lower_warning_replaces_one_that_the_relay_never_took(engine):
+    quota = Quota(engine)
+    quota.use(300)
+    quota.wait(15, state="waiting")
+    quota.use(80)
+    assert [email.subject for email in quota.wait(20)] == [reached(75)]
+
+
 def test_a_larger_quota_is_no_correction_and_is_warned_of_anew(engine):
     quota = Quota(engine)
     quota.use(80)
