@@ -84,8 +84,9 @@ def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
 
 def _find_free_slot(connection: Connection, now: int) -> str | None:
-    """The counter in which to note the time of the next emails; None if none may be written now. Urgent
-    tickets are paced apart, so that a busy half hour does not delay the first report of an outage."""
+    """The times of the last five emails are stored in five counters. Returns the counter with the oldest
+    time, which the next emails replace; None if no email may be written now. Urgent tickets have their own
+    counters, so that a busy half hour does not delay the first report of an outage."""
     opened = connection.execute(_NEW_TICKETS).all()
     waiting_since = [row.at for row in (*opened, *connection.execute(_NEW_REPLIES))]
     if not waiting_since or 0 <= now - min(waiting_since) < _GATHER_MS:

@@ -143,7 +143,8 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
     has_recipient = find_recipient(connection, stays) is not None
     c = messages.c
     its_own = (c.ticket == goes.ticket) & c.state.in_(("opened", "released"))
-    connection.execute(update(messages).where(its_own).values(state="joined"))  # so it can be split off again
+    # As a reply, the email can be split off again. Staff know it already.
+    connection.execute(update(messages).where(its_own).values(state="joined", is_news=False))
     _move_history(connection, goes, stays.ticket, None, clock)
     if goes.status == "open":
         record_event(connection, events.TicketReopened(stays.account, stays.ticket, now), clock)

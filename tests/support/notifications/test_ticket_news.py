@@ -355,3 +355,12 @@ def test_the_rest_of_a_bundle_that_is_erased_before_it_was_sent_is_told_again(de
     desk.read()
     erase_contact(desk.engine, "C-1", desk.clock)
     assert desk.read()[MAX].subject == "Nouveau ticket T-000002 de Bolt AG : Facture"
+
+
+def test_merging_two_tickets_is_no_reply(desk):
+    first, second = desk.write("Un").ticket, desk.write("Deux").ticket
+    assert desk.read()
+    for ticket in (first, second):
+        set_deadline(desk.engine, ticket, format_instant(desk.clock() + DAY), None)
+    desk.call("POST", f"/tickets/{first}/merge", ticket=second)
+    assert desk.read() == {}
