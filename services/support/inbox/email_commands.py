@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 from msgspec.structs import replace
@@ -210,9 +211,13 @@ def _open_ticket(
     clock: Clock,
 ) -> tuple[str, bool]:
     """Open a ticket for an email (a row of `messages`); without a severity it is the one that its subject
-    names."""
+    or our address names."""
     names = read_severity_words(connection, row.received_at).values()
     severity = severity or parse_severity(row.subject or "", (), settings.address, names)
+    if severity is None:
+        with suppress(InvalidRequest):  # it was erased
+            email = _parse_again(connection, settings, row, clock)
+            severity = email.severity if email.names_severity else None
     new = NewTicket(
         requester,
         severity or settings.default_severity,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import lru_cache
 from typing import Any
 
 from sqlalchemy import Connection, select
@@ -17,27 +18,34 @@ from shared.locales.locale import LANGUAGES
 from shared.requests.support.outages import DownTarget, RecentIncident, RecentOutages
 
 
+@lru_cache(maxsize=1)
+def _index_report(stored: str) -> tuple[dict[str, list[DownTarget]], dict[str, list[RecentIncident]]]:
+    """A report's targets and incidents by subscription. Every new ticket needs them, and after a large outage
+    parsing the report takes longer than opening the ticket."""
+    report = RecentOutages.model_validate_json(stored)
+    targets, incidents = defaultdict(list), defaultdict(list)
+    for target in report.targets:
+        for subscription in target.subscriptions:
+            targets[subscription].append(target)
+    for incident in report.incidents:
+        for subscription in incident.subscriptions:
+            incidents[subscription].append(incident)
+    return targets, incidents
+
+
 class KnownOutages:
-    """The last report, by subscription. `raises_tickets` is the vendor's setting."""
+    """The last report. `raises_tickets` is false if nothing was down, or the vendor has switched that off."""
 
     def __init__(self, connection: Connection) -> None:
         stored = connection.scalar(select(recent_outages.c.report))
-        report = RecentOutages.model_validate_json(stored) if stored else RecentOutages(since=0)
-        self.raises_tickets = bool(report.targets) and read_profile(connection).outage_severity != "off"
-        self._targets = defaultdict[str | None, list[DownTarget]](list)
-        self._incidents = defaultdict[str | None, list[RecentIncident]](list)
-        for target in report.targets:
-            for subscription in target.subscriptions:
-                self._targets[subscription].append(target)
-        for incident in report.incidents:
-            for subscription in incident.subscriptions:
-                self._incidents[subscription].append(incident)
+        self._targets, self._incidents = _index_report(stored) if stored else ({}, {})
+        self.raises_tickets = bool(self._targets) and read_profile(connection).outage_severity != "off"
 
     def find_outage(self, subscription: str | None, at: int) -> TicketOutage | None:
         """What was down for the subscription at `at` (ms), outside announced maintenance."""
         down = [
             (target, outage)
-            for target in self._targets[subscription]
+            for target in self._targets.get(subscription or "", ())
             for outage in target.outages
             if any(start <= at < end for start, end in outage.spans)
         ]
@@ -53,7 +61,8 @@ class KnownOutages:
     def find_incident(self, subscription: str | None, at: int) -> TicketIncident | None:
         """The incident that concerned the subscription at `at` (ms). Of several, it is the newest one that
         was open then, or else the one that was opened next."""
-        found = (one.about for one in self._incidents[subscription] if one.span[0] <= at < one.span[1])
+        own = self._incidents.get(subscription or "", ())
+        found = (one.about for one in own if one.span[0] <= at < one.span[1])
         return min(found, key=lambda one: (one.opened_at > at, abs(one.opened_at - at)), default=None)
 
     def ticket_columns(self, subscription: str | None, received_at: int) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from sqlalchemy import Connection, Row, func, select
 from garant.client.support.contacts import Recipient
 from garant.client.support.outages import TicketIncident, TicketOutage
 from garant.time import HOUR
+from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
 from services.support.email.writing.translations import (
@@ -78,7 +79,11 @@ def _queue_acknowledgement(
     purpose = "uncovered" if due_at is None and not ticket.without_support else "acknowledgement"
     zone, settings, now = local_zone(connection, settings), apply_profile(connection, settings), clock()
     names = read_severity_words(connection, now)[to.language]
-    rendered = render_acknowledgement(settings, ticket, to, due_at, now, zone, ticket.without_support, names)
+    reader = find_by_sender(connection, to.address) if ticket.incident else None
+    is_contact = reader is not None and reader.account == ticket.account
+    rendered = render_acknowledgement(
+        settings, ticket, to, due_at, now, zone, ticket.without_support, names, is_contact=is_contact
+    )
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"
 
@@ -92,10 +97,12 @@ def render_acknowledgement(
     zone: str = "",
     without_support: bool = False,
     own_names: dict[str, str] | None = None,
+    *,
+    is_contact: bool = False,
 ) -> RenderedEmail:
     """The email's text, with the deadline `due_at` (ms), or that no subscription covers the ticket. For one
     `without_support` it says neither. `zone` is by default that of the settings. `own_names` are the vendor's
-    names for the severities."""
+    names for the severities. `is_contact` says that the address is of one of the customer's contacts."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
@@ -113,7 +120,7 @@ def render_acknowledgement(
         "zone": zone,
         "late": due_at is not None and due_at <= now,
         "outage": _describe_outage(ticket, to.language, zone),
-        "incident": _describe_incident(settings, ticket, to, zone),
+        "incident": _describe_incident(settings, ticket, to.language, zone, is_contact=is_contact),
     }
     return render_email("acknowledgement", to.language, values)
 
@@ -130,18 +137,20 @@ def _describe_outage(ticket: Row[Any], language: Language, zone: str) -> dict[st
 
 
 def _describe_incident(
-    settings: SupportSettings, ticket: Row[Any], to: Recipient, zone: str
+    settings: SupportSettings, ticket: Row[Any], language: Language, zone: str, *, is_contact: bool
 ) -> dict[str, str] | None:
-    """The incident's values for the template. If the incident has no public page, the link leads to the
-    portal, where only contacts can sign in."""
+    """The incident's values for the template. An incident without a public page may be private, so only
+    contacts are told of it, with a link to the portal."""
     if (stored := getattr(ticket, "incident", None)) is None:
         return None
     incident = TicketIncident.model_validate(stored)
-    in_portal = to.contact and settings.portal_url and f"{settings.portal_url}/incidents/{incident.incident}"
+    if not incident.url and not is_contact:
+        return None
+    in_portal = settings.portal_url and f"{settings.portal_url}/incidents/{incident.incident}"
     return {
-        "title": incident.title.get(to.language, ""),
-        "opened": format_instant(incident.opened_at, zone, to.language),
-        "url": incident.url.get(to.language) or in_portal or "",
+        "title": incident.title.get(language, ""),
+        "opened": format_instant(incident.opened_at, zone, language),
+        "url": incident.url.get(language, in_portal),
     }
 
 

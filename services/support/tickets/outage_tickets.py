@@ -3,30 +3,35 @@ incident, and answer many of them at once."""
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from hashlib import sha256
+from typing import Any
 
-from sqlalchemy import Connection, Row, select
+from sqlalchemy import Connection, Row, func, select
 
 from garant import events
 from garant.client.author import current_author
 from garant.client.support.outages import IncidentTicket, IncidentTickets
 from garant.errors import InvalidRequest
 from garant.time import HOUR
+from services.support.contacts.contacts import IS_CONTACT
+from services.support.email.reading.own_addresses import is_colleague
 from services.support.email.reading.received_emails import lock_inbox
 from services.support.settings import SupportSettings
 from services.support.subscriptions.outages import KnownOutages, store_outages
-from services.support.tables import notes, outgoing_emails, tickets
+from services.support.tables import contacts, messages, notes, outgoing_emails, tickets
 from services.support.tickets.people.participants import read_participants
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.ticket_events import (
+    email_origin,
+    get_ticket,
     is_from_help_desk,
     lock_ticket,
-    opening_email,
     opening_note,
     record_event,
     update_ticket,
 )
 from shared.clock import Clock
+from shared.database import lock_names
 from shared.requests.support.outages import (
     MAX_INCIDENT_TICKETS,
     IncidentReply,
@@ -50,17 +55,19 @@ def note_outages(connection: Connection, report: RecentOutages, clock: Clock) ->
         is_recent = row.status == "open" and row.received_at > now - _RAISED_WITHIN_MS
         return known.raises_tickets and is_recent and row.severity_is_assumed and row.severity != "down"
 
-    recent = select(tickets).where(c.received_at >= report.since, c.subscription.is_not(None))
-    for row in sorted(connection.execute(recent), key=lambda row: row.ticket):  # the order of all locks
+    changes = {}
+    for row in connection.execute(select(tickets).where(c.received_at >= report.since)):
         noted = known.ticket_columns(row.subscription, row.received_at)
         raises = noted["outage"] is not None and is_to_be_raised(row)
         # The subscription may have other targets by now. A withdrawn incident, however, has to go.
         noted["outage"] = noted["outage"] or row.outage
         if raises or (noted["outage"], noted["incident"]) != (row.outage, row.incident):
-            current = lock_ticket(connection, row.ticket)
-            update_ticket(connection, row.ticket, **noted)
-            if raises and is_to_be_raised(current):
-                record_event(connection, events.SeverityChanged(row.account, row.ticket, "down", now), clock)
+            changes[row.ticket] = noted, raises
+    lock_names(connection, changes)  # all before the first event, which locks the counter of events
+    for ticket, (noted, raises) in changes.items():
+        update_ticket(connection, ticket, **noted)
+        if raises and is_to_be_raised(row := get_ticket(connection, ticket)):
+            record_event(connection, events.SeverityChanged(row.account, ticket, "down", now), clock)
 
 
 def list_incident_tickets(
@@ -72,53 +79,64 @@ def list_incident_tickets(
     query = select(tickets).where(c.received_at.between(wanted.since, wanted.until), c.status != "withdrawn")
     query = query.order_by(c.responded_at.is_not(None), c.received_at, c.number)
     rows = [row for row in connection.execute(query) if row.account in accounts]
-    listed = [
-        IncidentTicket.model_validate(
-            {
-                **row._mapping,
-                "first_lines": _read_first_lines(connection, row),
-                "obstacle": _find_obstacle(connection, settings, row),
-            }
-        )
-        for row in rows[:MAX_INCIDENT_TICKETS]
-    ]
+    shown, m = rows[:MAX_INCIDENT_TICKETS], messages.c
+    openings = select(m.message, m.sender, func.substr(m.text, 1, 5_000).label("text"))
+    found = connection.execute(openings.where(m.ticket.in_([row.ticket for row in shown])))
+    emails = {email_origin(email.message): email for email in found}
+    of_tickets = contacts.c.contact.in_([row.contact for row in shown if row.contact])
+    gone = set(connection.scalars(select(contacts.c.contact).where(of_tickets, ~IS_CONTACT)))
+    listed = []
+    for row in shown:
+        email, obstacle = emails.get(row.origin), None
+        # Reading all participants of every ticket would take seconds in a large outage.
+        can_write_back = email and email.sender and not is_colleague(email.sender.lower(), settings)
+        if is_from_help_desk(row.origin):
+            obstacle = "help_desk"
+        elif not can_write_back or row.contact in gone:
+            obstacle = None if read_participants(connection, settings, row).recipient else "no_recipient"
+        note = select(notes.c.text).filter_by(note=opening_note(row.ticket))
+        first_lines = _shorten((email.text if email else connection.scalar(note)) or "")
+        own = {"first_lines": first_lines, "obstacle": obstacle}
+        listed.append(IncidentTicket.model_validate({**row._mapping, **own}))
     return IncidentTickets(tickets=listed, count=len(rows), now=now)
 
 
-def _read_first_lines(connection: Connection, ticket: Row[Any]) -> str:
-    email = opening_email(connection, ticket)
-    note = select(notes.c.text).where(notes.c.note == opening_note(ticket.ticket))
-    text = " ".join(((email.text if email else connection.scalar(note)) or "")[:5_000].split())
+def _shorten(text: str) -> str:
+    text = " ".join(text.split())
     return text[:_FIRST_LINES_LENGTH] + ("…" if text[_FIRST_LINES_LENGTH:] else "")
 
 
-def _find_obstacle(
-    connection: Connection, settings: SupportSettings, ticket: Row[Any]
-) -> Literal["help_desk", "no_recipient"] | None:
-    if is_from_help_desk(ticket.origin):
-        return "help_desk"
-    return None if read_participants(connection, settings, ticket).recipient else "no_recipient"
-
-
 def send_incident_reply(
-    connection: Connection, settings: SupportSettings, ticket: str, reply: IncidentReply, clock: Clock
+    connection: Connection,
+    settings: SupportSettings,
+    ticket: str,
+    reply: IncidentReply,
+    clock: Clock,
+    key: str | None = None,
 ) -> None:
     """Answer one of the reply's tickets in its own thread and language, and make it `global` if it is
-    unclassified. A ticket gets the same text only once. Raises NotFound, and InvalidRequest for a ticket that
-    must not get the reply."""
-    row, c = lock_ticket(connection, ticket), outgoing_emails.c
+    unclassified. The ticket gets the same text once, or once for each idempotency `key`. Raises NotFound, and
+    InvalidRequest for a ticket that must not get the reply."""
+    row = lock_ticket(connection, ticket)
     if row.status == "withdrawn" or is_from_help_desk(row.origin):
         raise InvalidRequest(f"ticket {ticket} was withdrawn or moved, or is answered in a help desk")
-    by_colleague = select(c.id).where(c.ticket == ticket, c.author.is_distinct_from(current_author()))
-    if reply.seen_at and connection.scalar(
-        by_colleague.where(c.purpose == "reply", c.created_at > reply.seen_at)
-    ):
+    if reply.seen_at and _has_colleague_answered(connection, row, reply.seen_at):
         raise InvalidRequest(f"a colleague has answered ticket {ticket} meanwhile")
     text = reply.texts.get(row.language) or next(iter(reply.texts.values()))
-    is_new = answer_ticket(connection, settings, ticket, text, clock)
+    own_key = key and sha256(f"{key} {ticket} {text}".encode()).hexdigest()
+    if not answer_ticket(connection, settings, ticket, text, clock, own_key):
+        return
     if row.kind == "unclassified":
         record_event(connection, events.TicketClassified(row.account, ticket, "global", clock()), clock)
-    if reply.close and (
-        is_new or row.waiting_for_customer
-    ):  # not for a late repeat, after the customer wrote
+    if reply.close:
         record_event(connection, events.TicketClosed(row.account, ticket, clock()), clock)
+
+
+def _has_colleague_answered(connection: Connection, ticket: Row[Any], since: int) -> bool:
+    """Whether somebody else has replied after `since` (ms), or has given the first response in another way,
+    such as by phone."""
+    c = outgoing_emails.c
+    replies = select(c.author).where(c.ticket == ticket.ticket, c.purpose == "reply", c.created_at > since)
+    if authors := set(connection.scalars(replies)):
+        return authors != {current_author()}
+    return bool(ticket.responded_at and ticket.responded_at > since)

@@ -1,11 +1,13 @@
 """Tickets that customers open during an outage: their severity, their acknowledgement, and one reply to
 many."""
 
+from concurrent.futures import ThreadPoolExecutor
 from email import message_from_bytes, policy
 
 import pytest
 from msgspec import convert, json
 from msgspec.structs import replace
+from sqlalchemy import text as sql
 from sqlalchemy import update
 
 from garant.events import FirstResponseSent, ResponseDue, SeverityChanged, TicketOpened
@@ -14,6 +16,8 @@ from garant.time import DAY, HOUR, MINUTE, format_instant
 from services.support.installation.profile.store import read_profile
 from services.support.subscriptions.outages import may_down_be_slower
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails, tickets
+from services.support.tickets.ticket_commands import record_response
+from services.support.tickets.ticket_events import lock_ticket
 from shared.database import migrate, open_engine, write_transaction
 from shared.database.schema import apply_migrations
 from shared.locales.locale import LANGUAGES
@@ -21,6 +25,7 @@ from tests.databases import KINDS, empty_url
 from tests.stored_terms import store_terms
 from tests.support.helper import ANNA, OUR_ADDRESS, Inbox, add_customers, email, open_ticket
 from tests.support.tickets.test_acknowledgements import Log, at, plain_text
+from tests.waiting import eventually
 
 CARLA = "carla@other.example"
 PAGE = "https://status.example/it/incidents/abc/"
@@ -115,6 +120,20 @@ def test_no_ticket_is_raised_from_before_the_outage_or_hours_after_its_receipt(i
     assert [bool(row.outage) for row in sorted(inbox.rows(tickets))] == [False, True]
 
 
+@pytest.mark.parametrize("database", ["postgresql"], indirect=True)
+def test_a_report_waits_for_a_ticket_that_is_being_answered_without_a_deadlock(inbox, http, clock):
+    waiting, answered = write(inbox), write(inbox, "Still nothing")
+    blocked = sql("SELECT count(*) FROM pg_locks WHERE pg_backend_pid() = ANY(pg_blocking_pids(pid))")
+    with ThreadPoolExecutor() as pool:
+        with write_transaction(inbox.engine) as connection:
+            lock_ticket(connection, answered)
+            reported = pool.submit(report, http, clock())
+            eventually(lambda: connection.scalar(blocked))
+            record_response(connection, answered, None, clock)
+        reported.result()
+    assert [severity(http, waiting), severity(http, answered)] == ["down", "moderate"]
+
+
 def test_an_outage_is_not_believed_for_ever_if_the_reports_stop(inbox, http, clock):
     report(http, clock())
     inbox.wait(6 * MINUTE)
@@ -137,6 +156,15 @@ def test_a_released_email_and_an_assigned_ticket_get_the_outage_of_their_custome
     released = http.post("/quarantine/2/release", json={"account": "A-1"}).json()["ticket"]
     assigned = http.post(f"/tickets/{stranger}/assign", json={"account": "A-1"}).json()["ticket"]
     assert [severity(http, one) for one in (stranger, released, assigned)] == ["moderate", "down", "down"]
+
+
+def test_a_released_email_keeps_the_severity_in_its_address(inbox, http, clock):
+    report(http, clock())
+    inbox.receive_one(email(to=OUR_ADDRESS.replace("@", "+limited@"), verdict="dkim=fail"))
+    assert (
+        severity(http, http.post("/quarantine/1/release", json={"account": "A-1"}).json()["ticket"])
+        == "limited"
+    )
 
 
 def support_terms(cloud, **more):
@@ -212,6 +240,14 @@ def test_a_private_incident_that_no_probe_noticed_links_to_the_portal_and_raises
     assert severity(http, ticket) == "moderate"
 
 
+def test_only_contacts_are_told_of_a_private_incident(inbox, http, clock):
+    report(http, clock(), down=False, incident="")
+    text = acknowledge(inbox, write(inbox, more=["Reply-To: out@third.example"]))
+    assert [one.recipient for one in inbox.rows(outgoing_emails)] == ["out@third.example"]
+    assert "Login lento" not in text
+    assert "portal.example" not in text
+
+
 def test_a_withdrawn_incident_leaves_the_ticket_but_the_outage_stays(inbox, http, clock):
     report(http, clock(), incident=PAGE)
     ticket = write(inbox)
@@ -262,3 +298,24 @@ def test_a_ticket_that_a_colleague_has_answered_since_it_was_listed_is_skipped(i
         sent = http.post("/incident-tickets/replies", json=reply, headers={"Garant-Author": "eve"}).json()
         assert sent == {"answered": [waiting], "skipped": [answered]}
         inbox.wait(MINUTE)
+
+
+def test_the_same_words_go_out_again_under_a_new_key_only(inbox, http, clock):
+    reply = {"tickets": [write(inbox), write(inbox, sender=CARLA)], "texts": {"en": "It works again."}}
+    for key in ("first", "first", "second"):
+        http.post("/incident-tickets/replies", json=reply, headers={"Idempotency-Key": key})
+    assert sorted(one.recipient for one in inbox.rows(outgoing_emails)) == [ANNA, ANNA, CARLA, CARLA]
+
+
+def test_a_ticket_that_a_colleague_has_answered_by_phone_meanwhile_is_skipped(inbox, http, clock):
+    ticket, seen_at = write(inbox), format_instant(clock())
+    inbox.wait(MINUTE)
+    http.post(f"/tickets/{ticket}/response", json={})
+    reply = {"tickets": [ticket], "texts": {"en": "We are on it."}, "seen_at": seen_at}
+    assert http.post("/incident-tickets/replies", json=reply).json()["skipped"] == [ticket]
+
+
+def test_the_ticket_of_a_removed_contact_cannot_be_ticked(inbox, http, clock):
+    write(inbox)
+    assert http.post("/contacts/C-1/remove", json={}).is_success
+    assert [one["obstacle"] for one in search(http, clock())] == ["no_recipient"]

@@ -28,7 +28,7 @@ def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
         with form.sending():
             body = {"tickets": ticked, "texts": texts, "close": form.values.get("then") == "close"}
             sent = request.support.call(
-                ANSWER_INCIDENT_TICKETS, body=body | {"seen_at": form.values.get("seen_at")}
+                ANSWER_INCIDENT_TICKETS, body=body | {"seen_at": form.values.get("seen_at")}, key=form.key
             )
             request.announce("tickets", *sent.answered)
             if not sent.skipped:

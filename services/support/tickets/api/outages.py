@@ -11,6 +11,7 @@ from services.support.settings import SupportSettings
 from services.support.tickets.outage_tickets import list_incident_tickets, note_outages, send_incident_reply
 from shared.database import Clock, read_transaction, write_transaction
 from shared.requests.support.outages import IncidentReply, IncidentTicketQuery, RecentOutages
+from shared.web.api import IdempotencyKey
 
 
 def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -30,14 +31,14 @@ def outage_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return list_incident_tickets(connection, settings, body, clock())
 
     @routes.post("/incident-tickets/replies")
-    def reply(body: IncidentReply) -> SentReplies:
+    def reply(body: IncidentReply, key: IdempotencyKey = None) -> SentReplies:
         """Answer several tickets, each in its own thread. It counts as their first response, and unclassified
-        ones become `global`. The request can be repeated: a ticket gets the same text only once."""
+        ones become `global`. A ticket gets the same text once, or once for each key."""
         sent = SentReplies(answered=[], skipped=[])
         for ticket in dict.fromkeys(body.tickets):
             try:
                 with write_transaction(engine) as connection:  # one each, so that new emails need not wait
-                    send_incident_reply(connection, settings, ticket, body, clock)
+                    send_incident_reply(connection, settings, ticket, body, clock, key)
                 sent.answered.append(ticket)
             except (InvalidRequest, NotFound):
                 sent.skipped.append(ticket)
