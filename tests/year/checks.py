@@ -21,6 +21,7 @@ from tests.year.story import APOLOGY, CUSTOMERS, STARTS_AT
 _FIGURES = ("window_ms", "excluded_ms", "unmeasured_ms", "down_ms", "uptime_percent", "met")
 _MOVEMENTS = ("granted", "goodwill", "revised", "deducted", "paid_out", "declined", "expired", "written_off")
 _WITH_VAT = Decimal("1.081")
+_CREDIT_TITLES = {"goodwill": "Goodwill credit", "response": "Late response to ticket"}
 _STATUS_WORDS = {
     "held": {"console": "On hold", "portal": "Being reviewed"},
     "claimable": {"console": "Claimable", "portal": "Ready to claim"},
@@ -74,8 +75,8 @@ def _invoice_totals(expected, account):
 
 
 def _name_in_story(booked):
-    is_goodwill = booked["cause"] == "goodwill"
-    return f"{booked['subscription']}/goodwill/{booked['period'][:7]}" if is_goodwill else booked["credit"]
+    by_month = f"{booked['subscription']}/{booked['cause']}/{booked['period'][:7]}"
+    return booked["credit"] if booked["cause"] == "uptime" else by_month
 
 
 def check_booked(installation, expected):
@@ -83,8 +84,8 @@ def check_booked(installation, expected):
     journal, which has no goodwill."""
     results = installation.oracle.results_at(to_ms(installation.now))
     totals = {name: str(credit.total) for name, credit in expected.credits.items()}
-    earned = {name: totals[name] for name in expected.credits_for("uptime")}
-    assert {name: credit["total"] for name, credit in results.credits.items()} == earned
+    earned = {name: totals[name] for name in totals.keys() - expected.credits_for("goodwill")}
+    assert {_name_in_story(credit): credit["total"] for credit in results.credits.values()} == earned
     booked = BILLING.get_all("/credits")
     assert sorted((_name_in_story(credit), credit["granted"]) for credit in booked) == sorted(totals.items())
     held = {name for name, credit in expected.credits.items() if credit.status == "held"}
@@ -123,7 +124,8 @@ def _check_statements(installation, expected):
             assert _pick(judged) == _pick(judged_figures(closed)), (account, month)
             assert judged["is_under_review"] == is_under_review, (account, month)
         assert bool(shown["termination"]) == ("may_terminate" in closed), (account, month)
-        credits = filter(None, (expected.credit_for(account, month), expected.goodwill_in(account, month)))
+        finders = expected.credit_for, expected.late_credit_in, expected.goodwill_in
+        credits = filter(None, (find(account, month) for find in finders))
         listed = [
             (row["total"], row["is_under_review"]) for row in statement["credits"] if row["is_of_month"]
         ]
@@ -148,7 +150,9 @@ def _assert_statement_text(text, expected, account, month):
         assert ("Declined" in table) == (credit.status == "declined"), table
     if goodwill := expected.goodwill_in(account, month):
         assert re.search(f"Goodwill credit.*{APOLOGY} {_money(goodwill.total)}", table), table
-    assert ("No credits for this month" in text) == (not credit and not goodwill), text
+    if late := expected.late_credit_in(account, month):
+        assert re.search(f"[Ll]ate response.*{_money(late.total)}", table), table
+    assert ("No credits for this month" in text) == (not credit and not goodwill and not late), text
 
 
 def _check_statement_emails(installation, expected):
@@ -214,13 +218,14 @@ def _check_report(installation, expected):
         assert {name: row["uptime"][name] for name in sums} == sums, account_or_month
         missed = [name for name in names if judged_figures(expected.months[name])["met"] is False]
         earned = sum(credit.total for name in missed if (credit := expected.credit_for(*name)))
+        earned += sum(credit.total for name in names if (credit := expected.late_credit_in(*name)))
         assert [Decimal(credits["credits"]) for credits in row["credits"]] == [earned], account_or_month
     totals = _part(installation.console().open_page(f"/reports?from={first}&to={last}"), "totals")
-    earned, given = (
+    earned, late, given = (
         sum(credit.total for credit in expected.credits_for(cause).values())
-        for cause in ("uptime", "goodwill")
+        for cause in ("uptime", "response", "goodwill")
     )
-    assert f"Credits earned {_money(earned)}" in totals
+    assert f"Credits earned {_money(earned + late)}" in totals
     assert re.findall(r"Goodwill (CHF \S+)", totals) == ([_money(given)] if given else [])
 
 
@@ -307,7 +312,7 @@ def _assert_credit_rows(page, credits, site):
     rows = _rows(page, "credit")
     assert len(rows) == len(credits), rows
     for name, credit in credits.items():
-        title = "Goodwill credit" if "/goodwill/" in name else f"Uptime in {_period_words(name)}"
+        title = _CREDIT_TITLES.get(name.split("/")[1]) or f"Uptime in {_period_words(name)}"
         words = title, _money(credit.total), _STATUS_WORDS[credit.status][site]
         assert any(all(word in row for word in words) for row in rows), (words, rows)
 

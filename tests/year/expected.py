@@ -100,11 +100,14 @@ class Expected:
         return {name: credit for name, credit in self.credits.items() if name.startswith(f"{account}/")}
 
     def credits_for(self, cause):
-        """All credits for "uptime" or for "goodwill"."""
+        """All credits for "uptime", for a late "response" or for "goodwill"."""
         return {name: credit for name, credit in self.credits.items() if f"/{cause}/" in name}
 
     def goodwill_in(self, account, month):
         return self.credits.get(f"{account}/goodwill/{month}")
+
+    def late_credit_in(self, account, month):
+        return self.credits.get(f"{account}/response/{month}")
 
     def credit_for(self, account, month):
         """The uptime credit for the period that this month belongs to, or None."""

@@ -3,12 +3,14 @@
 import json
 import re
 import shlex
+import smtplib
 from contextlib import ExitStack, contextmanager
 from datetime import datetime, timedelta
 from email import message_from_bytes, policy
 from functools import cache
 from time import sleep
 from typing import NamedTuple
+from uuid import uuid4
 
 import httpx2 as httpx
 import lxml.html
@@ -18,7 +20,7 @@ from rich.console import Console
 
 from cli.local.empty.installation import own_file
 from cli.local.local_kafka import fetch_kafka
-from cli.local.ports import HOST
+from cli.local.ports import HOST, free_port
 from garant.client import BILLING
 from shared.settings import KafkaSettings
 from shared.web.refusals import ignore_refusal
@@ -26,10 +28,13 @@ from tests.console.console import OWN
 from tests.garant_up import STAFF, empty_environment, running
 from tests.oracle.clock import ZURICH, show, zone_named
 from tests.shifted_clock import MovableClock
+from tests.support.helper import OUR_SERVER
+from tests.support.helper import email as customer_email
 from tests.waiting import WITHIN_S, eventually
 from tests.year.journal_oracle import JournalOracle
 
 STAFF_ADDRESS = "staff@vendor.example"
+_SUPPORT_ADDRESS = "support@vendor.example"
 _UNSOLD_TARGET = "website"
 """Its state is published again whenever the clock moves. Without such news, the public page would take a
 minute to follow the clock."""
@@ -171,6 +176,15 @@ class Installation:
         self._garant("publish", str(file))
         eventually(lambda: self.oracle.has_recorded(events))
 
+    def write_to_support(self, account, subject):
+        """Hands support an email from the account's contact, as the vendor's mail server does."""
+        sender, port = contact_address(account), int(self._environment["GARANT_SUPPORT_SMTP_LISTEN_PORT"])
+        raw = customer_email(
+            subject, sender=sender, to=_SUPPORT_ADDRESS, message_id=f"<{uuid4()}@mail.example>"
+        )
+        with smtplib.SMTP(HOST, port, "localhost", WITHIN_S) as server:
+            server.sendmail(sender, _SUPPORT_ADDRESS, raw)
+
     def emails_to(self, address):
         """All emails that the mail server has accepted for `address`, the oldest first."""
         return [_read_email(email.raw) for email in self._relay.accepted if address in email.recipients]
@@ -219,9 +233,11 @@ def running_installation(folder, relay, monkeypatch, starts_at, outages):
         "GARANT_PORTAL_PUBLIC_URL": f"http://{HOST}:{environment['GARANT_PORTAL_PORT']}",
         "GARANT_STATUS_CONDITIONS_EVERY_S": "5",
         "GARANT_STATUS_GATHER_S": "1",
-        "GARANT_SUPPORT_ADDRESS": "support@vendor.example",
+        "GARANT_SUPPORT_ADDRESS": _SUPPORT_ADDRESS,
+        "GARANT_SUPPORT_AUTHSERV_ID": OUR_SERVER,
         "GARANT_SUPPORT_STAFF": STAFF_ADDRESS,
         "GARANT_SUPPORT_SMTP_HOST": HOST,
+        "GARANT_SUPPORT_SMTP_LISTEN_PORT": str(free_port()),
         "GARANT_SUPPORT_SMTP_PORT": str(relay.port),
         "GARANT_SUPPORT_SMTP_TLS": "none",
     }

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cli.local.ports import HOST, free_port, port_taken
-from garant.client import BILLING, STATUS, send_request
+from garant.client import BILLING, STATUS, SUPPORT, send_request
 from tests.locations.receiver import alert_call
 from tests.oracle.clock import parse
 from tests.waiting import eventually
@@ -38,7 +38,7 @@ class Stop(NamedTuple):
     action: Callable | None = None
     credits: Mapping[str, str] = {}
     """The total and the status of each credit that has changed since the last stop. Goodwill is named by the
-    month in which it was given, because its id is a hash."""
+    month in which it was given, because its id is a hash, and a late response by the month it was due."""
     credit_notes: Mapping[str, str] = {}
     """The amount before VAT of each new credit note, by account."""
     under_review: Sequence[str] = ()
@@ -82,6 +82,14 @@ _PRIVATE_CAUSE = "Your own load test"
 _PUBLIC_CAUSE = "A flooded data centre"
 _DECLINE_REASON = "An invoice is overdue"
 _USAGE_IS_MISSING = "Usage fees that are missing for credits"
+_INCIDENT = "Orders are failing"
+_REPLY = "A full disk had stopped the shop."
+_TICKETS = {
+    "moser": ("T-000001", "down", "Late"),
+    "lang": ("T-000002", "moderate", "On time"),
+    "quadri": ("T-000003", "down", "On time"),
+}
+"""The id, the severity and the verdict of each ticket from the shop's outage in November 2026."""
 _AUTHOR = "ottilie"
 """The member of staff who excludes, declines and gives goodwill."""
 _GIVE_GOODWILL = (
@@ -123,6 +131,41 @@ def _move_in(installation):
             f"--price {customer.price} --currency CHF --term {customer.period} --language en "
             f"--starts-on {customer.starts_on} --invoice-from {installation.now.date()}"
         )
+
+
+def _ticket_of(account):
+    return SUPPORT.get(f"/tickets/{_TICKETS[account][0]}")
+
+
+def _acknowledgement(installation, account):
+    emails = installation.emails_to(contact_address(account))
+    return "".join(one.text for one in emails if f"opened ticket {_TICKETS[account][0]}" in one.text)
+
+
+def _write_during_outage(installation, account):
+    """Support forgets the outage when the clock jumps, so the email waits for the next report."""
+    portal = installation.portal("moser")
+    eventually(lambda: "We are aware of an outage" in page_text(portal.open_page("/tickets/new")))
+    installation.write_to_support(account, f"Trouble at {account.title()}")
+    eventually(lambda: _acknowledgement(installation, account))
+
+
+def _answer_tickets_of_incident(installation):
+    """Moser writes before the incident is opened, and Quadri afterwards. Lang does not use the shop."""
+    _write_during_outage(installation, "moser")
+    _write_during_outage(installation, "lang")
+    installation.garant(f"incident open --title '{_INCIDENT}' --text 'We are on it.' --component shop")
+    incident = eventually(lambda: _ticket_of("moser")["incident"])["incident"]
+    installation.wait(minutes=10)
+    _write_during_outage(installation, "quadri")
+    installation.wait(minutes=51)
+    installation.garant(f"incident resolve {incident} --text 'The shop is back.'")
+    console, path = installation.console(), f"/status-page/incidents/{incident}"
+    (section,) = eventually(lambda: console.open_page(path).xpath(".//*[@id='tickets']"))
+    listed = section.xpath(".//li/@id")
+    assert listed == [f"ticket-{_TICKETS[account][0]}" for account in ("moser", "quadri")]
+    console.send_form(section, "Send and close", {"Reply to the ticked tickets": _REPLY})
+    SUPPORT.post(f"/tickets/{_TICKETS['lang'][0]}/response", {"text": "The API was not affected."})
 
 
 def _claim_in_portal_and_give_goodwill(installation):
@@ -240,6 +283,34 @@ def _assert_each_target_is_shown(installation, month, **percents):
 
 def _check_separate_outages(installation):
     _assert_each_target_is_shown(installation, "2026-11", gateway="99.930", dashboard="99.930")
+
+
+def _check_tickets_of_incident(installation):
+    link = f"/incidents/{_ticket_of('moser')['incident']['incident']}"
+    for account, (_, severity, _) in _TICKETS.items():
+        ticket, told = _ticket_of(account), _acknowledgement(installation, account)
+        is_affected = "shop" in CUSTOMERS[account].targets
+        state = ("global", "closed") if is_affected else ("unclassified", "open")
+        assert (ticket["severity"], ticket["kind"], ticket["status"]) == (severity, *state)
+        assert bool(re.search("has affected shop since [^.]* 10:00", told)) == is_affected, told
+        assert (link in told) == (account == "quadri"), told
+        replies = [one for one in installation.emails_to(contact_address(account)) if _REPLY in one.text]
+        assert len(replies) == is_affected, account
+        thread = installation.portal(account).open_page(f"/tickets/{ticket['ticket']}")
+        assert (_REPLY in page_text(thread)) == is_affected, account
+
+
+def _check_response_times(installation):
+    for account, (_, _, verdict) in _TICKETS.items():
+        for text in _read_month(installation, account, "2026-11"):
+            assert re.search(f"Response times.*Trouble at {account.title()}.* {verdict} (?!resp)", text), text
+            assert f"{int(verdict == 'On time')} of 1" in text
+    report = STATUS.get("/report", **{"from": "2026-11", "to": "2026-11"})["total"]["responses_by_severity"]
+    counted = {severity: (one["in_time"], one["late"]) for severity, one in report.items()}
+    assert counted == {"down": (1, 1), "moderate": (1, 0)}
+    totals = page_text(installation.console().open_page("/reports?from=2026-11&to=2026-11"))
+    assert "Responses on time 66.6%" in totals
+    assert "CHF 50.00 for late responses" in totals
 
 
 def _check_early_claim(installation):
@@ -386,8 +457,21 @@ def _check_invoices_of_august(installation):
 
 STOPS = [
     Stop("2026-11-01 09:00", _move_in),
+    # The shop is down, so its customers' tickets are due in an hour. One reply comes after 51 minutes for
+    # Quadri, and after 61 for Moser, who earns 5 % of 1,000. Lang waits as long, but has a business day.
+    Stop(
+        "2026-11-17 10:01",
+        _answer_tickets_of_incident,
+        credits={"moser/response/2026-11": "50.00 open"},
+        check=_check_tickets_of_incident,
+    ),
     # Each of Ulmer's targets was down for 30 minutes. Added up, they would miss the promise with 99.861 %.
-    Stop("2026-12-01 07:00", _commands("usage set ulmer 2026-11 2000"), check=_check_separate_outages),
+    Stop(
+        "2026-12-01 07:00",
+        _commands("usage set ulmer 2026-11 2000"),
+        credits={"moser/response/2026-11": "50.00 deducted"},
+        check=_each(_check_separate_outages, _check_response_times),
+    ),
     # Ulmer's last outage ended on 8 December, so the ten days for a claim end before the month does.
     Stop("2026-12-10 09:00", _claim_before_the_close, check=_check_early_claim),
     # Two hours of the outage across New Year. Yerly's credit is held, because ten months were not measured.
