@@ -12,6 +12,7 @@ from sqlalchemy import Connection, Row, select
 
 from garant import events
 from garant.events.codec import decode_emitted_event
+from garant.time import MINUTE
 from services.support.email.sending.outbox import cancel_emails
 from services.support.notifications.pending_notifications import ObsoleteNotification, make_id, set_state
 from services.support.tables import PENDING, notifications, outgoing_emails
@@ -49,7 +50,7 @@ def settle_quota_notice(
         raise QuotaUnsettled(until)
     crossed = {int(percent) for percent in year.warned.split(",") if percent}
     if isinstance(event, events.QuotaRestored):
-        return _take_back(connection, event, others, crossed, year.used_minutes)
+        return _take_back(connection, event, others, crossed, year.used_minutes, now)
     _check_warning(row, event, others, crossed)
     return None
 
@@ -82,7 +83,12 @@ def _check_warning(row: Row[Any], warned: events.QuotaWarned, others: _Notices, 
 
 
 def _take_back(
-    connection: Connection, restored: events.QuotaRestored, others: _Notices, crossed: set[int], used: int
+    connection: Connection,
+    restored: events.QuotaRestored,
+    others: _Notices,
+    crossed: set[int],
+    used: int,
+    now: int,
 ) -> set[str]:
     """Mark the warnings that are untrue with `used` minutes, and return the contacts who got one. Raises
     ObsoleteNotification."""
@@ -95,12 +101,6 @@ def _take_back(
     for row, _ in untrue:
         cancel_emails(connection, row.notification, _TAKEN_BACK)
         set_state(connection, row.notification, "written", _TAKEN_BACK)
-    # Where only the quota has grown, as with a higher price, the warning was true.
-    corrected = [row.notification for row, warned in untrue if used < warned.used_minutes]
-    c = outgoing_emails.c
-    arrived = select(c.contact).where(c.notification.in_(corrected), c.state == "accepted")
-    if contacts := set(connection.scalars(arrived)):
-        return contacts
     if crossed and len(untrue) == len(standing):  # a lower warning, which gave way to these, is due after all
         for row, warned in others:
             if (
@@ -108,5 +108,11 @@ def _take_back(
                 and type(warned) is events.QuotaWarned
                 and warned.percent == max(crossed)
             ):
-                set_state(connection, row.notification, "pending")
+                set_state(connection, row.notification, "pending", "follows a correction", now + MINUTE)
+    # Where only the quota has grown, as with a higher price, the warning was true.
+    corrected = [row.notification for row, warned in untrue if used < warned.used_minutes]
+    c = outgoing_emails.c
+    arrived = select(c.contact).where(c.notification.in_(corrected), c.state == "accepted")
+    if contacts := set(connection.scalars(arrived)):
+        return contacts
     raise ObsoleteNotification("no contact got a warning about time that was corrected")

@@ -60,7 +60,10 @@ class Quota(Support):
         pytest.param([(300, 15), (30, 14)], [USED_UP], id="the correction waits too"),
         pytest.param([(300, 15), (30, 15), (80, 15)], [USED_UP, CORRECTION, reached(75)], id="taken back"),
         pytest.param([(80, 15), (8, 15), (80, 15)], [reached(75), CORRECTION, reached(75)], id="again"),
-        pytest.param([(300, 15), (80, 15), (8, 15)], [USED_UP, CORRECTION], id="taken back once"),
+        pytest.param([(300, 15), (30, 15), (8, 15)], [USED_UP, CORRECTION], id="taken back once"),
+        pytest.param(
+            [(300, 15), (96, 15), (96, 5)], [USED_UP, CORRECTION, reached(90)], id="a lower one holds"
+        ),
     ],
 )
 def test_the_customer_hears_only_what_stays_true(engine, story, subjects):
