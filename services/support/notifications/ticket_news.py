@@ -80,7 +80,7 @@ def announce_tickets(engine: Engine, settings: SupportSettings, clock: Clock) ->
         for key, rows in ((_t.ticket, opened), (_m.message, replies)):
             for some in in_parts(getattr(row, key.name) for row in rows):
                 connection.execute(update(key.table).where(key.in_(some)).values(is_news=False))
-        failpoint("notifications.writing")
+        failpoint("notifications.announcing")
 
 
 def _find_free_slot(connection: Connection, now: int) -> str | None:
@@ -182,7 +182,9 @@ def _distribute(
     by_address: dict[str, dict[str, News]] = defaultdict(dict)
     for one, author in found:
         ticket, assignee = one.ticket.ticket, addresses.get(one.ticket.assignee) or ""
-        for address in [assignee] if one.is_reply and assignee in readers else support:
+        # If the assignee has switched these emails off, somebody else has to hear of the reply.
+        is_theirs = one.is_reply and assignee in readers and readers[assignee].is_on
+        for address in [assignee] if is_theirs else support:
             knows = address == addresses.get(author) or (not one.is_reply and (address, ticket) in told)
             if readers[address].is_on and not knows:
                 by_address[address].setdefault(ticket, one)

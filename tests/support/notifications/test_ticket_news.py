@@ -183,7 +183,8 @@ def test_a_reply_goes_to_the_assignee_or_else_to_all(desk):
     desk.call("POST", f"/tickets/{ticket}/assignee", assignee="ida")
     assert told() == {IDA}
     desk.call("PUT", "/ticket-emails", address=IDA.upper(), is_on=False)
-    assert told() == set()
+    assert told() == {STAFF, MAX}
+    desk.call("PUT", "/ticket-emails", address=IDA, is_on=True)
     desk.call("POST", "/staff/ida/remove")
     assert told() == {STAFF, MAX}
 
@@ -210,6 +211,8 @@ def test_whoever_switches_off_still_gets_handovers_and_deadlines(desk):
     emails = desk.unread()
     assert set(emails) == {STAFF, MAX}
     assert "Client: Acme SA Objet: Export vide" in words(emails[MAX])
+    desk.write(f"Re: Export vide [{ticket}]")
+    assert set(desk.read()) == {STAFF}
     desk.call("PUT", "/ticket-emails", address=MAX, is_on=True)
     desk.write()
     assert set(desk.read()) == {STAFF, MAX}
