@@ -7,7 +7,6 @@ import asyncio
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import groupby
 
 from garant.client.support.outages import PUT_OUTAGES, TicketIncident
 from garant.errors import Unavailable
@@ -89,25 +88,23 @@ def _find_all(state: ProjectionState, now: int) -> Iterator[tuple[str, list[Down
 
 def find_downtime(line: Timeline, interval_ms: int, now: int) -> list[Downtime]:
     """The outages that probes have measured within the day before `now` (ms), for a target that is probed
-    every `interval_ms`. What staff have corrected or imported is no outage here."""
+    every `interval_ms`. A gap in the measurements does not end an outage, but is not among its `spans`. What
+    staff have corrected or imported is no outage here."""
     first = max(bisect_right(line.changed_at, now - DAY) - 1, 0)
-    while first and line.states[first - 1] == "down":
+    while first and line.states[first] != "up":
         first -= 1
-    states = zip(line.changed_at[first:], line.states[first:], strict=True)
-    changes = [next(same) for _, same in groupby(states, lambda change: change[1])]
-    last_end = None if line.observed_until > now - REPORT_OVERDUE_MS else line.observed_until
-    ends = [*(at for at, _ in changes[1:]), last_end]
-    down = [(start, end) for (start, state), end in zip(changes, ends, strict=False) if state == "down"]
-    lead_ms = min(interval_ms, MAX_UNNOTICED_MS)
-    return [
-        Downtime(
-            starts_at=start,
-            ends_at=end,
-            spans=_without_maintenance(line, start - lead_ms, end or now + _TRUSTED_MS, start),
-        )
-        for start, end in down[-_MAX_OUTAGES:]
-        if (end or NEVER) > now - DAY
-    ]
+    is_reported = line.observed_until > now - REPORT_OVERDUE_MS
+    ends = [*line.changed_at[first + 1 :], now + _TRUSTED_MS if is_reported else line.observed_until]
+    lead_ms, outages = min(interval_ms, MAX_UNNOTICED_MS), list[Downtime]()
+    for start, end, state in zip(line.changed_at[first:], ends, line.states[first:], strict=True):
+        lasts = bool(outages) and outages[-1].ends_at is None
+        if state == "down":
+            outages += [] if lasts else [Downtime(starts_at=start, ends_at=None, spans=[])]
+            if end > now - DAY:
+                outages[-1].spans += _without_maintenance(line, start - lead_ms, end, start)
+        elif state == "up" and lasts:
+            outages[-1].ends_at = start
+    return [outage for outage in outages if outage.spans][-_MAX_OUTAGES:]
 
 
 def _without_maintenance(line: Timeline, start: int, end: int, down_at: int) -> list[tuple[int, int]]:

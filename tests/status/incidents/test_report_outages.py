@@ -33,9 +33,15 @@ def minutes(line, interval_ms=0):
 
 
 def test_outages_of_the_last_day_are_found_and_one_that_lasts_is_vouched_for_five_minutes():
-    line = timeline(("down", -3_000), ("up", -2_900), ("down", -60), ("unmeasured", -50), ("down", -10))
+    line = timeline(("down", -3_000), ("up", -2_900), ("down", -60), ("up", -50), ("down", -10))
     assert minutes(line) == [[(-60, -50)], [(-10, 5)]]
     assert [one.ends_at for one in find_downtime(line, 0, NOW)] == [NOW - 50 * MINUTE, None]
+
+
+def test_a_gap_in_the_measurements_raises_nothing_and_does_not_end_the_outage():
+    line = timeline(("down", -60), ("unmeasured", -50), ("down", -10), ("unmeasured", -5))
+    assert minutes(line) == [[(-60, -50), (-10, -5)]]
+    assert [(one.starts_at, one.ends_at) for one in find_downtime(line, 0, NOW)] == [(NOW - HOUR, None)]
 
 
 def test_a_long_outage_keeps_its_start_although_its_state_was_repeated():
@@ -66,7 +72,7 @@ def test_a_customer_may_notice_an_outage_one_probing_interval_before_the_probes(
 def test_announced_maintenance_is_left_out(window, expected):
     line, (start, end, cancelled) = timeline(("down", -20)), (at and NOW + at * MINUTE for at in window)
     line.maintenance["m"] = PlannedMaintenance(start, end, NOW - DAY, cancelled)
-    assert minutes(line, MINUTE) == [expected]
+    assert minutes(line, MINUTE) == ([expected] if expected else [])
 
 
 def test_a_correction_is_no_outage():
