@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from contextlib import suppress
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import click
 
@@ -22,7 +22,13 @@ app = click.Group(help="Set and see your company's names, look and region.")
 @json_option
 def show_settings(as_json: bool) -> None:
     """Show the settings."""
-    (print_json if as_json else print_fields)(dict(SUPPORT.call(GET_PROFILE)))
+    (print_json if as_json else _print_settings)(dict(SUPPORT.call(GET_PROFILE)))
+
+
+def _print_settings(settings: dict[str, Any]) -> None:
+    print_fields(
+        {name: value or ("on" if name == "outage_severity" else "") for name, value in settings.items()}
+    )
 
 
 @app.command("set")
@@ -52,7 +58,7 @@ def set_settings(logo: BinaryIO | None, no_logo: bool, **body: str | None) -> No
     if body["outage_severity"] == "on":
         body["outage_severity"] = ""
     saved = dict(SUPPORT.call(UPDATE_PROFILE, body=body))
-    print_fields(saved)
+    _print_settings(saved)
     if body["country"] and (unset := [one for one in ("currency", "zone", "language") if not saved[one]]):
         click.echo(f"warning: the country does not set --{', --'.join(unset)}", err=True)
     with suppress(RequestRefused, TokenMissing):  # billing copies the settings now, or when it starts
