@@ -73,6 +73,9 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
             return _classify_staff_email(email, context, settings)
         if (ticket := _find_internal_discussion(email, context, settings)) is not None:
             return _note("it is a part of an internal discussion", ticket)
+    if context.is_from_customer and parsed.automatic is None:
+        # People report an outage by answering any old email, and a reopened ticket would get no deadline.
+        joinable = [one for one in joinable if not one.predates_outage]
     if (ticket := _first(one for one in joinable if _can_be_joined(one, email, settings))) is not None:
         return _join(email, ticket)
     if parsed.automatic is not None and not context.is_from_customer:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any
 
 from msgspec.structs import replace
-from sqlalchemy import ColumnElement, Connection, Row, func, update
+from sqlalchemy import ColumnElement, Connection, Row, func, select, update
 
 from garant.client.author import current_author
 from garant.client.support.contacts import Contact
@@ -23,6 +23,7 @@ from services.support.email.reading.parse_email import parse_email
 from services.support.email.reading.received_emails import get_message, lock_inbox, read_raw_message
 from services.support.email.reading.severity import parse_severity
 from services.support.email.reading.threads import (
+    automated_thread_digest,
     link_automated_thread,
     link_message,
     message_id_digest,
@@ -108,6 +109,8 @@ def release_email(
     if account is None:
         known = get_contact(connection, contact) if contact is not None else None
         account = _find_account(connection, settings, row, known, clock)
+    if row.automatic is not None and (thread := _find_automated_thread(connection, row, account)):
+        return _join_ticket(connection, row, thread, clock, is_note=is_by_staff), False
     person = contact_of_account(connection, account, contact)
     requester = find_requester(connection, settings, account, person, row.received_at)
     if subscription is not None:
@@ -115,6 +118,16 @@ def release_email(
     released, new = _open_ticket(connection, settings, row, requester, severity, clock)
     _mark_released(connection, row, row.reason, released, contact, clock, is_note=is_by_staff)
     return released, new
+
+
+def _find_automated_thread(connection: Connection, row: Row[Any], account: str) -> Row[Any] | None:
+    """The account's open ticket with the other emails of a machine's thread; `row` is one of `messages`."""
+    if row.sender is None:  # it was erased
+        return None
+    digest = automated_thread_digest(parse_email(read_raw_message(connection, row.message)))
+    linked = connection.scalar(select(ticket_message_ids.c.ticket).filter_by(digest=digest))
+    ticket = lock_current_ticket(connection, linked) if linked else None
+    return ticket if ticket is not None and (ticket.account, ticket.status) == (account, "open") else None
 
 
 def discard_email(connection: Connection, message: int, reason: str, clock: Clock) -> None:
@@ -254,6 +267,8 @@ def _release_as_authenticated(
         email,
         parsed=replace(email.parsed, sender=sender, automatic=None, is_reaction=is_reaction),
         authenticated_domain=domain_of(sender or "") or None,
+        names_severity=email.names_severity
+        or row.automatic is not None,  # no outage raises a machine's ticket
     )
     context = EmailContext(
         find_by_sender(connection, email.sender),

@@ -18,6 +18,7 @@ from services.support.email.reading.parse_email import ParsedEmail
 from services.support.email.reading.threads import find_linked_ticket, referenced_ticket_ids
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.settings import SupportSettings
+from services.support.subscriptions.outages import KnownOutages
 from services.support.tables import messages, tickets
 from services.support.tickets.people.participants import Participants, read_participants
 from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
@@ -26,7 +27,7 @@ from services.support.tickets.people.staff_emails import (
     find_repeated_subject,
     select_staff_emails,
 )
-from services.support.tickets.ticket_events import follow_move, lock_current_ticket
+from services.support.tickets.ticket_events import follow_move, get_ticket, lock_current_ticket
 from shared.database import lock_name
 
 
@@ -53,6 +54,8 @@ class ReferencedTicket(Struct, frozen=True):
     answers_note: bool = False
     answers_unknown_email: bool = False
     answered_subject: str = ""
+    predates_outage: bool = False
+    """Whether the ticket was closed before an outage of its subscription that lasted when the email came."""
 
 
 class EmailContext(Struct, frozen=True):
@@ -81,7 +84,10 @@ def read_context(
     """Look up what is known. The tickets that the email may join stay locked until the transaction ends."""
     return EmailContext(
         find_by_sender(connection, email.sender),
-        read_referenced_tickets(connection, email.parsed, settings),
+        tuple(
+            replace(ticket, predates_outage=_predates_outage(connection, ticket, email.received_at))
+            for ticket in read_referenced_tickets(connection, email.parsed, settings)
+        ),
         _earlier_copy(connection, email.content_digest),
         _opened_lately(connection, email.sender, email.received_at),
         find_domain_accounts(connection, email),
@@ -134,6 +140,13 @@ def read_referenced_tickets(
         return replace(ticket, in_internal_thread=is_internal, answered_subject=answered.subject or "")
 
     return tuple(describe(row) for row in rows.values())
+
+
+def _predates_outage(connection: Connection, ticket: ReferencedTicket, at: int) -> bool:
+    if ticket.status != "closed" or not (known := KnownOutages(connection)).raises_tickets:
+        return False
+    outage = known.find_outage(get_ticket(connection, ticket.ticket).subscription, at)
+    return outage is not None and (ticket.closed_at or at) < outage.starts_at
 
 
 def _find_received_email(connection: Connection, ticket: str, message_id: str) -> Row[Any] | None:

@@ -265,6 +265,15 @@ def test_comments_join_one_ticket_and_the_next_one_when_the_first_cannot_be_reop
     assert (third.state, fourth.state, fourth.ticket) == ("opened", "joined", third.ticket)
 
 
+def test_comments_that_staff_release_one_by_one_make_one_ticket(desk: Desk) -> None:
+    assert [desk.receive_comment().state for _ in range(3)] == ["quarantined"] * 3
+    first, second, third = (
+        desk.post(f"/quarantine/{number}/release", account=account, severity="moderate")["ticket"]
+        for number, account in enumerate(("A-1", "A-1", "B-1"), 1)
+    )
+    assert first == second != third
+
+
 def test_a_machine_that_takes_replies_elsewhere_still_joins_its_own_ticket(desk: Desk) -> None:
     desk.add_domain()
     comment = ("noreply@muster.example", ISSUE, *AUTOMATED, ROOT, f"Reply-To: {JIRA}")

@@ -158,6 +158,23 @@ def test_a_released_email_and_an_assigned_ticket_get_the_outage_of_their_custome
     assert [severity(http, one) for one in (stranger, released, assigned)] == ["moderate", "down", "down"]
 
 
+def test_a_reply_to_a_ticket_that_was_closed_before_the_outage_opens_a_new_one(inbox, http, clock):
+    old = write(inbox, "Export")
+    http.post(f"/tickets/{old}/close", json={})
+    inbox.wait(HOUR)
+    report(http, clock())
+    new = write(inbox, f"Re: Export [{old}]", text="Everything is down!")
+    assert (severity(http, new), http.get(f"/tickets/{old}").json()["status"]) == ("down", "closed")
+    http.post(f"/tickets/{new}/close", json={})
+    assert write(inbox, f"Re: Export [{new}]", text="Thank you.") == new
+
+
+def test_a_released_email_of_a_machine_is_not_raised(inbox, http, clock):
+    report(http, clock())
+    inbox.receive_one(email(more=["Auto-Submitted: auto-generated"], verdict="dkim=fail"))
+    assert severity(http, http.post("/quarantine/1/release", json={}).json()["ticket"]) == "moderate"
+
+
 def test_a_released_email_keeps_the_severity_in_its_address(inbox, http, clock):
     report(http, clock())
     inbox.receive_one(email(to=OUR_ADDRESS.replace("@", "+limited@"), verdict="dkim=fail"))

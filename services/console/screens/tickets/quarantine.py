@@ -63,7 +63,8 @@ def show_email(request: StaffRequest, message: int) -> Response:
 def accept_email(request: StaffRequest, message: int) -> Response:
     """Opens a ticket for the email, received when the email was: of the customer, or of nobody we know."""
     account = read_customer(request, required=False)
-    severity = request.form.choice("severity", SEVERITIES)
+    # With neither a customer nor a severity, support could take the email for an answer and pass it on.
+    severity = request.form.choice("severity", ("", *SEVERITIES)) or (None if account else "moderate")
     if not request.form.errors:
         return _decide(request, message, RELEASE_EMAIL, {"account": account, "severity": severity})
     return show_email(request, message)
