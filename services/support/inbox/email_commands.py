@@ -267,8 +267,8 @@ def _release_as_authenticated(
         email,
         parsed=replace(email.parsed, sender=sender, automatic=None, is_reaction=is_reaction),
         authenticated_domain=domain_of(sender or "") or None,
-        names_severity=email.names_severity
-        or row.automatic is not None,  # no outage raises a machine's ticket
+        # A machine's ticket keeps its severity during an outage, just as if the email had named it.
+        names_severity=email.names_severity or row.automatic is not None,
     )
     context = EmailContext(
         find_by_sender(connection, email.sender),
