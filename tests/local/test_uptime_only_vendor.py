@@ -51,7 +51,9 @@ def find_words(browser, start, unwanted):
 def test_no_screen_speaks_of_a_feature_that_the_vendor_does_not_use(relay, tmp_path, clean_environment):
     clean_environment.chdir(tmp_path)
     starts_at, outages = local_time("2027-05-01 08:00"), {"api": [("2027-05-12 09:00", "2027-05-12 11:00")]}
-    with running_installation(tmp_path, relay, clean_environment, starts_at, outages) as installation:
+    with running_installation(
+        tmp_path, relay, clean_environment, starts_at, outages, has_mailbox=False
+    ) as installation:
         garant, contact = installation.garant, contact_address("fh103")
         region = "--country GB --currency GBP --zone Europe/Zurich --language en --languages en"
         garant(f"settings set --company Larkspur {region}")

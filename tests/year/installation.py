@@ -221,7 +221,7 @@ class Installation:
 
 
 @contextmanager
-def running_installation(folder, relay, monkeypatch, starts_at, outages):
+def running_installation(folder, relay, monkeypatch, starts_at, outages, *, has_mailbox=True):
     """Yields an `Installation` with a Kafka of its own, because the broker must share its clock."""
     fetch_kafka(Console())  # on the story's dates, a download could fail on the server's certificate
     home, clock = folder / "home", MovableClock(folder)
@@ -237,7 +237,7 @@ def running_installation(folder, relay, monkeypatch, starts_at, outages):
         "GARANT_SUPPORT_AUTHSERV_ID": OUR_SERVER,
         "GARANT_SUPPORT_STAFF": STAFF_ADDRESS,
         "GARANT_SUPPORT_SMTP_HOST": HOST,
-        "GARANT_SUPPORT_SMTP_LISTEN_PORT": str(free_port()),
+        "GARANT_SUPPORT_SMTP_LISTEN_PORT": str(free_port() if has_mailbox else 0),
         "GARANT_SUPPORT_SMTP_PORT": str(relay.port),
         "GARANT_SUPPORT_SMTP_TLS": "none",
     }
