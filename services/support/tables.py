@@ -57,6 +57,7 @@ PERSONAL = {
     "raw_messages": ("data",),
     "tickets": ("subject",),
     "notes": ("text",),
+    "work_entries": ("description",),
     "note_attachments": ("name", "content"),
     "ticket_words": ("words",),
     "outgoing_emails": ("recipient", "data", "packed"),
@@ -234,6 +235,7 @@ tickets = Table(
     Column("severity_is_assumed", Boolean, nullable=False, server_default=false()),
     Column("outage", JSON(none_as_null=True)),
     Column("incident", JSON(none_as_null=True)),
+    Column("remind_at", BigInteger),
     _news_column(),
     _partial_index("tickets_to_announce", "is_news", "number"),
     Index("tickets_by_status", "status", "due_at"),
@@ -252,7 +254,8 @@ came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0:
 `without_support`: `covered` is false only because the terms promise this ticket no response time.
 `resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline.
 `severity_is_assumed`: it is the default, because a person's email named none, and staff have not answered or
-classified the ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, as of its receipt."""
+classified the ticket. `outage` is a `TicketOutage` and `incident` a `TicketIncident`, as of its receipt.
+`remind_at`: staff have put the ticket aside until then; see `reminders.py`."""
 
 recent_outages = Table(
     "recent_outages",
@@ -331,8 +334,9 @@ work_entries = Table(
     Column("entry", String(200), primary_key=True),
     Column("minutes", Integer, nullable=False),
     Column("at", BigInteger, nullable=False),
+    Column("description", Text),
 )
-"""The work on each ticket, after corrections."""
+"""The work on each ticket, after corrections. The customer reads the `description`, which no event has."""
 
 messages = Table(
     "messages",
@@ -514,6 +518,7 @@ outgoing_emails = Table(
     Column("series", String(60)),
     Column("packed", LargeBinary),
     Column("incident", String(40)),
+    Column("quotes", BigInteger),
     # An earlier release, which knows only `data`, can neither send a packed email nor erase it by half.
     CheckConstraint("packed IS NULL OR (data IS NOT NULL AND state <> 'waiting')", name="unpacked_first"),
     CheckConstraint(
@@ -523,6 +528,7 @@ outgoing_emails = Table(
     Index("outgoing_emails_sent", "sent_at", "purpose"),
     Index("outgoing_emails_by_recipient", "recipient", "created_at"),
     _partial_index("outgoing_emails_by_base", "base IS NOT NULL", "base"),
+    _partial_index("outgoing_emails_by_quote", "quotes IS NOT NULL", "quotes"),
     _partial_index(
         "outgoing_emails_by_incident", "incident IS NOT NULL", "incident", "created_at", "id", "state"
     ),
@@ -532,7 +538,8 @@ outgoing_emails = Table(
 """Every email that we send. `data` is the whole email as it goes to our mail relay. `deferred_at` is when the
 relay first asked us to try again later; `return_token` is the part of the return address by which a bounce of
 this email is recognised, NULL if it went out with the address that all share. `incident` is
-set where the id is "incident/INCIDENT/UPDATE/RECIPIENT".
+set where the id is "incident/INCIDENT/UPDATE/RECIPIENT". `quotes` is the number of the email in `messages`
+that a reply quotes.
 
 Once an email is `packed`, its `data` is empty, and only `read_emails` has it; NULL still means erased. `base`
 is the email that it was compressed against, and a base names its `series` while it has room for more."""
@@ -591,8 +598,18 @@ staff_sessions = Table(
     Column("digest", String(64), primary_key=True),
     Column("person", String(200), nullable=False),
     Column("created_at", BigInteger, nullable=False),
+    Column("ends_at", BigInteger),
 )
-"""Like `portal_sessions`, for the console. The portal's routes read neither of these two tables."""
+"""Like `portal_sessions`, for the console. The portal's routes read neither of these two tables. Only a
+session of somebody who chose to stay signed in has `ends_at`."""
+
+staff_signatures = Table(
+    "staff_signatures",
+    metadata,
+    Column("person", String(200), primary_key=True),
+    Column("text", Text, nullable=False),
+)
+"""What each member of staff has written to stand below their replies."""
 
 reply_templates = Table(
     "reply_templates",

@@ -100,6 +100,7 @@ class WorkEntry(Answer):
     entry: str
     minutes: int
     at: Time
+    description: str | None = Field(default=None, description="What was done. The customer reads it")
 
 
 class Note(Answer):

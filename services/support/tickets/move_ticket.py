@@ -25,7 +25,7 @@ from services.support.tickets.people.participants import Participants, read_part
 from services.support.tickets.people.recipient import find_recipient
 from services.support.tickets.people.thread_emails import read_thread_emails
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, Requester, contact_of_account, find_requester
-from services.support.tickets.ticket_commands import list_work, next_entry
+from services.support.tickets.ticket_commands import describe_work, list_work, next_entry
 from services.support.tickets.ticket_events import (
     NewTicket,
     get_ticket,
@@ -256,6 +256,8 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
         entry = next_entry(taken) if work.entry in taken else work.entry
         record_event(connection, events.WorkLogged(target.account, new, entry, work.minutes, at), clock)
         record_event(connection, events.WorkCorrected(old.account, old.ticket, work.entry, 0, at), clock)
+        describe_work(connection, new, entry, work.description)
+        describe_work(connection, old.ticket, work.entry, None)
     its_messages = update(messages).where(messages.c.ticket == old.ticket)
     connection.execute(its_messages.where(messages.c.contact.is_(None)).values(contact=contact))
     connection.execute(its_messages.values(ticket=new))

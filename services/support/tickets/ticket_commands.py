@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from sqlalchemy import Connection, Row, select
+from sqlalchemy import Connection, Row, select, update
 
 from garant import events
 from garant.client.author import current_author
@@ -113,6 +113,14 @@ def correct_work(
         at = known.at if known is not None else clock()
     correction = events.WorkCorrected(row.account, ticket, entry, minutes, Instant(at))
     return record_event(connection, correction, clock, key)
+
+
+def describe_work(connection: Connection, ticket: str, entry: str, description: str | None) -> bool:
+    """Store what the customer reads about a work entry, and return whether that is a change. No event is
+    recorded, because a description may name a person and events cannot be erased."""
+    differs = work_entries.c.description.is_distinct_from(description or None)
+    change = update(work_entries).filter_by(ticket=ticket, entry=entry).where(differs)
+    return bool(connection.execute(change.values(description=description or None)).rowcount)
 
 
 def next_entry(entries: Iterable[str]) -> str:

@@ -112,6 +112,7 @@ class LogWork(ChangeTicket):
 
     entry: Id | None = None
     minutes: Minutes
+    description: Line | None = Field(default=None, description="What was done. The customer reads it")
 
 
 class CorrectWork(ChangeTicket):
@@ -119,6 +120,9 @@ class CorrectWork(ChangeTicket):
 
     entry: Id
     minutes: Minutes
+    description: Line | None = Field(
+        default=None, description="What was done. Without this field the description stays; null removes it"
+    )
 
 
 class ReassignTicket(RequestBody):

@@ -337,6 +337,7 @@ NOT_PERSONAL = {
     "customer_names": "account name",
     "staff_links": "digest person browser_digest",
     "staff_sessions": "digest person",
+    "staff_signatures": "person text",
     "reply_templates": "template language title text",
     "work_entries": "ticket entry",
     "ticket_message_ids": "digest ticket",

@@ -22,7 +22,7 @@ from services.support.installation.sign_in.api import send_afterwards
 from services.support.installation.staff import staff_access
 from services.support.installation.staff.staff_access import find_staff
 from services.support.settings import SupportSettings
-from services.support.tables import staff, staff_links, staff_sessions
+from services.support.tables import staff, staff_links, staff_sessions, staff_signatures
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.requests.support import staff as bodies
 from shared.requests.support.portal import Secret
@@ -54,7 +54,7 @@ def staff_routes(engine: Engine) -> APIRouter:
     def erase(person: StaffPath) -> None:
         """Forget the name of somebody who has left. What they did keeps their id."""
         with write_transaction(engine) as connection:
-            for table in (staff, staff_links, staff_sessions):
+            for table in (staff, staff_links, staff_sessions, staff_signatures):
                 connection.execute(delete(table).filter_by(person=person))
 
     return routes

@@ -20,7 +20,7 @@ from garant.time import DAY
 from services.support.installation.sign_in import links, sessions
 from services.support.installation.sign_in.links import digest_of
 from services.support.settings import SupportSettings
-from services.support.tables import staff, staff_links, staff_sessions
+from services.support.tables import staff, staff_links, staff_sessions, staff_signatures
 from shared.database import lock_name, upsert
 from shared.requests.support.staff import Invitation, StaffLinkRequest, StaffLinkUse
 
@@ -65,7 +65,7 @@ def set_roles(connection: Connection, person: str, roles: list[Role], *, force: 
         get_invited(connection, person)
     else:
         change = change.values(email=None, invited=False)
-        for table in (staff_links, staff_sessions):
+        for table in (staff_links, staff_sessions, staff_signatures):
             connection.execute(delete(table).filter_by(person=person))
     if not connection.execute(change).rowcount:
         raise NotFound("there is no such person: see `garant staff list`")

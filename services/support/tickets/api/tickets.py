@@ -34,6 +34,7 @@ from services.support.tickets.replies import answer_ticket
 from services.support.tickets.requester import contact_of_account, find_requester
 from services.support.tickets.ticket_events import (
     NewTicket,
+    event_with_key,
     follow_move,
     get_ticket,
     lock_current_ticket,
@@ -269,19 +270,24 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             entry, is_new = ticket_commands.log_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
+            if is_new:  # a late retry must not undo a correction
+                ticket_commands.describe_work(connection, ticket, entry, body.description)
             return _logged_work(connection, answer(connection, ticket, response, is_new), entry)
 
     @routes.post("/{ticket}/work/corrections", status_code=201)
     def correct_work(
         ticket: TicketId, body: bodies.CorrectWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
-        """Replace minutes and date of an entry. To take it back, correct it to 0 minutes."""
+        """Replace minutes, date and description of an entry. To take it back, correct it to 0 minutes."""
         with write_transaction(engine) as connection:
             # There its entries may have other numbers.
             _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
+            is_retry = event_with_key(connection, key) is not None
             is_new = ticket_commands.correct_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
+            if "description" in body.model_fields_set and not is_retry:
+                is_new |= ticket_commands.describe_work(connection, ticket, body.entry, body.description)
             return _logged_work(connection, answer(connection, ticket, response, is_new), body.entry)
 
     @routes.post("/{ticket}/{change}", status_code=201)

@@ -40,6 +40,7 @@ from services.support.tables import (
     staff_email_tickets,
     ticket_words,
     tickets,
+    work_entries,
 )
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participant_choices import remove_people
@@ -247,10 +248,13 @@ def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
 
 
 def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
+    """Empty what staff wrote in the tickets: notes with their files, and descriptions of work."""
     for some in in_parts(threads):
         its_notes = select(notes.c.note).where(notes.c.ticket.in_(some))
         connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(its_notes)))
         connection.execute(update(notes).where(notes.c.ticket.in_(some)).values(text=None))
+        its_work = update(work_entries).where(work_entries.c.ticket.in_(some))
+        connection.execute(its_work.values(description=None))
 
 
 def _accounts_with_subjects(connection: Connection, its_tickets: Iterable[str]) -> set[str]:
