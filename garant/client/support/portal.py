@@ -117,6 +117,11 @@ class OwnEmail(Answer):
     )
     text: str
     attachments: list[Attachment]
+    passages: list[tuple[str, bool]] = Field(
+        default=[],
+        description="The parts of `text` in order, each with whether it only quotes earlier emails. Empty if "
+        "none does",
+    )
 
 
 class OwnThread(OwnTicket):

@@ -14,7 +14,6 @@ from garant.client.status.account_month import GET_PORTAL_CHANGES, TicketChanges
 from garant.client.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
-from services.console.screens.tickets.timeline import split_quote
 from shared.profile.subscription_names import name_subscriptions
 from shared.terms.wording.locale import terms_locale
 from shared.web.refusals import ignore_refusal
@@ -65,7 +64,7 @@ def show(request: CustomerRequest, ticket: str) -> Response:
     if found.ticket != ticket:  # it was merged into that one
         return request.redirect(f"/tickets/{quote_path(found.ticket)}")
     changes = _read_changes(request, [ticket]).get(ticket)
-    return request.render("ticket.html", ticket=found, changes=changes, split_quote=split_quote)
+    return request.render("ticket.html", ticket=found, changes=changes)
 
 
 def _read_changes(request: CustomerContext, ids: list[str]) -> dict[str, TicketChanges]:

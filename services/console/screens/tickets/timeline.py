@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import Literal
 
 from msgspec import Struct
@@ -12,6 +11,7 @@ from msgspec import Struct
 from garant.client.reading import takes_json
 from garant.client.support.inbox import Attachment
 from garant.client.support.tickets import TicketDetails
+from shared.user_input.quoted_history import Passage, QuotedHistory, join_passages
 
 _FOOTER = "\n\n--\n"
 """What support writes below every answer."""
@@ -26,9 +26,8 @@ _CHANGES = {
 }
 """The events that the timeline shows, each with the field that it changes."""
 _HIDDEN = ("repeat", "quarantined", "discarded")
-_ATTRIBUTION = re.compile(r"\d:\d\d|\b\d{4}\b|@|wrote|schrieb|a écrit|ha scritto", re.IGNORECASE)
-"""What tells "On Monday Anna wrote:" from a sentence that ends in a colon."""
-_WORD = re.compile(r"\w+")
+_OLDER_THREAD = re.compile(r"(?:[^>\n].*+\n){0,2}[^>\n].*:\s++(?:>.*+\n*+)++")
+"""A line such as "On Monday Anna wrote:", and below it only lines that begin with ">"."""
 
 
 EntryKind = Literal["received", "sent", "automatic", "staff", "note", "change"]
@@ -40,9 +39,10 @@ class Entry(Struct, frozen=True):
     """Something that happened at `at` (ms).
 
     `received`, `sent`, `automatic` (written by a program) and `staff` (by staff, in their mail program) are
-    emails; `quoted` is what one repeats of earlier ones. `note` is for staff only. Support's API has each
-    under `source` and `id`. `change` is what staff did: `name` is that of the event, and `value` what it
-    changed to. `is_note`: an email that is internal.
+    emails. The `passages` of one that came in each say whether they are folded. `text` joins those that are
+    shown, and `quoted` the folded ones, which repeat earlier emails. `note` is for staff only. Support's API
+    has each under `source` and `id`. `change` is what staff did: `name` is that of the event, and `value`
+    what it changed to. `is_note`: an email that is internal.
     """
 
     kind: EntryKind
@@ -58,6 +58,7 @@ class Entry(Struct, frozen=True):
     value: str | int = ""
     problem: str = ""
     is_note: bool = False
+    passages: Sequence[tuple[str, bool]] = ()
 
 
 @takes_json
@@ -68,44 +69,33 @@ def read_timeline(ticket: TicketDetails) -> list[Entry]:
 
 
 def _received(ticket: TicketDetails) -> Iterator[Entry]:
-    shown = {one for email in ticket.emails for one in _list_phrases(email.text or "")}
-    for email in ticket.messages:
+    history = QuotedHistory()
+    sent = sorted(ticket.emails, key=lambda email: email.created_at, reverse=True)
+    for email in sorted(ticket.messages, key=lambda email: email.received_at):
         if email.state in _HIDDEN:
             continue
+        while sent and sent[-1].created_at < email.received_at:  # a later reply may quote this very email
+            history.remember(sent.pop().text or "")
         kind = "staff" if email.is_note else _KINDS.get(email.state, "received")
-        text, quoted = split_quote(email.text or "")
-        is_history = email is ticket.messages[0] and _is_attribution(quoted.partition("\n")[0])
-        if kind == "automatic" or not (is_history or _is_repeated(quoted, shown)):
-            text, quoted = (email.text or "").rstrip(), ""
-        shown.update(_list_phrases(email.text or ""))
+        text = (email.text or "").rstrip()
+        passages = history.fold(text)
+        if kind == "automatic":
+            passages = [Passage(text, False)]
+        elif email is ticket.messages[0] and "\n>" in text:  # people often ask by replying to an old email
+            own = QuotedHistory([text]).fold(text)
+            passages = own if len(own) == 2 and _OLDER_THREAD.fullmatch(own[1].text) else passages
         yield Entry(
             kind,
             email.received_at,
             email.sender_name or email.sender or "",
-            text,
-            quoted,
+            join_passages(passages, is_folded=False),
+            join_passages(passages, is_folded=True),
             "messages",
             str(email.message),
             email.attachments,
             is_note=email.is_note,
+            passages=passages,
         )
-
-
-def _is_repeated(quoted: str, shown: set[str]) -> bool:
-    """Whether a quote has only phrases that are `shown` in the ticket already. A pasted log, a forwarded
-    email and answers between the quoted lines begin with ">", too."""
-    lines = (line for line in quoted.split("\n") if not _is_attribution(line))
-    return all(shown.issuperset(_list_phrases(line)) for line in lines)
-
-
-def _list_phrases(text: str) -> list[str]:
-    """Each word, and each pair of neighbours: they stay the same where a mail program breaks lines anew."""
-    words = _WORD.findall(text)
-    return [*words, *map(" ".join, pairwise(words))]
-
-
-def _is_attribution(line: str) -> bool:
-    return line.rstrip().endswith(":") and bool(_ATTRIBUTION.search(line))
 
 
 def _sent(ticket: TicketDetails) -> Iterator[Entry]:
@@ -156,14 +146,6 @@ def _changes(ticket: TicketDetails) -> Iterator[Entry]:
 
 
 def split_quote(text: str) -> tuple[str, str]:
-    """What somebody wrote, and the earlier emails that a mail program repeats below it."""
-    lines = text.rstrip().split("\n")
-    start = len(lines)
-    while start and (not lines[start - 1].strip() or lines[start - 1].startswith(">")):
-        start -= 1
-    if start == len(lines):
-        return text.rstrip(), ""
-    if start and _is_attribution(lines[start - 1]):
-        start -= 1
-    written = "\n".join(lines[:start]).rstrip()
-    return (written, "\n".join(lines[start:]).strip("\n")) if written else (text.rstrip(), "")
+    """What somebody wrote, and the quotes in it, whether or not a ticket contains what they quote."""
+    passages = QuotedHistory([text]).fold(text)
+    return join_passages(passages, is_folded=False), join_passages(passages, is_folded=True)

@@ -26,12 +26,13 @@ from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.subscriptions.outages import KnownOutages
-from services.support.tables import tickets
+from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.locales.locale import LANGUAGES
 from shared.requests.support.portal import OpenOwnTicket, OwnTicketQuery
+from shared.user_input.quoted_history import Passage, QuotedHistory
 from shared.web.api import AnyId
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
@@ -81,8 +82,9 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
         with read_transaction(engine) as connection:
             row = _get_own_ticket(connection, account, ticket)
             shared = list_shared_emails(connection, settings, row)
+            history = QuotedHistory(_read_acknowledgements(connection, row.ticket))
             values = _describe_tickets(connection, account, [row])[0] | {
-                "emails": [_read_email(connection, one) for one in shared[-_EMAILS_MOST:]],
+                "emails": [_read_email(connection, one, history) for one in shared[-_EMAILS_MOST:]],
                 "tag": f"[{row.ticket}]" if ticket_ids_in(f"[{row.ticket}]") else None,
                 "left_out": len(shared[:-_EMAILS_MOST]),
                 "write_to": _explain_how_to_write(connection, settings, clock()),
@@ -146,15 +148,27 @@ def _describe_tickets(connection: Connection, account: str, rows: list[Row[Any]]
     return described
 
 
-def _read_email(connection: Connection, shared: SharedEmail) -> OwnEmail:
+def _read_acknowledgements(connection: Connection, ticket: str) -> list[str]:
+    """The texts of a ticket's acknowledgements. The portal does not show them, but customers quote them."""
+    c = outgoing_emails.c
+    query = select(c.id).where(c.ticket == ticket, c.purpose.in_(("acknowledgement", "uncovered")))
+    ids = connection.scalars(query.order_by(c.created_at).limit(_EMAILS_MOST)).all()
+    return [with_text(get_email(connection, one)).text or "" for one in ids]
+
+
+def _read_email(connection: Connection, shared: SharedEmail, history: QuotedHistory) -> OwnEmail:
+    """The email as the customer sees it. It is added to `history`, which has the emails before it."""
     author = None
+    passages: list[Passage] = []
     if shared.source == "messages":
         received = with_files(connection, get_message(connection, int(shared.key)))
         text, attachments = received.text, received.attachments
         author = None if shared.is_ours else received.sender_name or received.sender
+        passages = history.fold(text or "")
     else:
         sent = with_text(get_email(connection, str(shared.key)))
         text, attachments = _FOOTER.sub("", sent.text or ""), sent.attachments
+        history.remember(sent.text or "")  # with the footer, which replies quote too
     return OwnEmail(
         id=shared.id,
         at=shared.at,
@@ -162,4 +176,5 @@ def _read_email(connection: Connection, shared: SharedEmail) -> OwnEmail:
         author=author,
         text=text or "",
         attachments=attachments,
+        passages=list(passages) if len(passages) > 1 else [],
     )
