@@ -40,6 +40,8 @@ class StaffLink(Answer):
 class StaffSession(Answer):
     secret: str
     member: StaffMember
+    lasts_ms: int | None = None
+    """The length of the session if the person chose to stay signed in. None means the usual 12 hours."""
 
 
 class TemplateText(Answer):

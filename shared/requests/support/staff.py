@@ -66,6 +66,7 @@ class StaffLinkRequest(RequestBody):
 
 class StaffLinkUse(Secret):
     asked: StaffLinkRequest | None = Field(default=None, description="This browser's last request")
+    stay_signed_in: bool = Field(default=False, description="The session lasts 14 days instead of 12 hours")
 
 
 class PutReplyTemplate(RequestBody):

@@ -99,5 +99,7 @@ def start_session(connection: Connection, use: StaffLinkUse, now: int) -> StaffS
     proofs = (use.asked.browser, use.asked.address.lower()) if use.asked else ()
     if link.browser_digest not in (None, *map(digest_of, proofs)):
         raise Conflict("open this link in the browser that asked for it")
-    secret = sessions.store_session(connection, staff_sessions, now, person=link.person)
-    return StaffSession(secret=secret, member=get_invited(connection, link.person))
+    lasts_ms = sessions.LASTING_SESSION_MS if use.stay_signed_in else None
+    ends_at = now + lasts_ms if lasts_ms else None
+    secret = sessions.store_session(connection, staff_sessions, now, person=link.person, ends_at=ends_at)
+    return StaffSession(secret=secret, member=get_invited(connection, link.person), lasts_ms=lasts_ms)
