@@ -144,6 +144,8 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
 
     async def sign_in(request: Request, _error: Exception) -> Response:
         here = request.headers.get("hx-current-url") if "hx-request" in request.headers else str(request.url)
+        if request.method == "POST" and request.state.session and "hx-request" not in request.headers:
+            here = request.headers.get("referer")  # the form's page, because its own address may have none
         path = "/" + (here or "/").split("/", 3)[-1]
         start = "/sign-in/begin" if console.settings.oidc_issuer else "/sign-in"
         address = f"{start}?after={quote(path, safe='')}"

@@ -6,7 +6,7 @@ from services.console.people import Role
 
 
 class SignInNeeded(Exception):
-    """Nobody is signed in, or not any more."""
+    """Nobody is signed in, or the sign-in is too old for the form that was sent."""
 
 
 class RoleMissing(Exception):

@@ -1,6 +1,8 @@
 """Who is signed in: a signed cookie that holds the person, and that no script can read.
 
 A session ends 12 hours after it began, an hour after its last use, and when the person signs out.
+With sign-in by email, people can choose to stay signed in. Such a lasting session survives idle hours, and
+after 12 hours it is restricted to reading and to the forms that `Screen.post` marks as routine.
 """
 
 from __future__ import annotations
@@ -31,12 +33,23 @@ _ALGORITHMS = ["HS256"]
 
 @decoded_in_threads
 class Session(Struct, frozen=True):
-    """`started_at` and `used_at` in ms."""
+    """A person's session. `started_at` and `used_at` are in ms."""
 
     id: str
     person: Person
     started_at: int
     used_at: int
+    lasts_ms: int = LONGEST_MS
+    """Consoles of 0.5.0 ignore this field, and so treat a lasting session as a usual one."""
+
+    @property
+    def is_lasting(self) -> bool:
+        """Whether the person chose to stay signed in."""
+        return self.lasts_ms > LONGEST_MS
+
+    def is_restricted(self, now: int) -> bool:
+        """Whether the sign-in is too old at `now` (ms) for anything but reading and routine forms."""
+        return self.is_lasting and now >= self.started_at + LONGEST_MS
 
 
 def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict[str, Any]:
@@ -75,12 +88,12 @@ class Sessions:
             return None
         values["session"]["person"]["roles"] += [Role.ADMIN] if values.get("admin") else []
         session = msgspec.convert(values["session"], Session)
-        unused = self._clock() >= session.used_at + UNUSED_MS
+        unused = not session.is_lasting and self._clock() >= session.used_at + UNUSED_MS
         return session if self.is_valid(session) and not unused else None
 
     def is_valid(self, session: Session) -> bool:
         """Whether a session has neither been signed out nor lasted too long."""
-        return session.id not in self._ended and self._clock() < session.started_at + LONGEST_MS
+        return session.id not in self._ended and self._clock() < session.started_at + session.lasts_ms
 
     def used(self, session: Session) -> Session | None:
         """The session with its last use now; None where the cookie is new enough."""
@@ -94,15 +107,15 @@ class Sessions:
         accepts them until the session ends by itself."""
         now = int(self._clock())
         self._ended = {id: until for id, until in self._ended.items() if until > now}
-        self._ended[session.id] = session.started_at + LONGEST_MS
+        self._ended[session.id] = session.started_at + session.lasts_ms
 
     def cookie(self, session: Session) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for this session."""
         # The admin role has a claim of its own: older consoles fail on a role that they do not know.
         values = {"session": msgspec.to_builtins(session), "admin": session.person.has(Role.ADMIN)}
         values["session"]["person"]["roles"] = [one for one in session.person.roles if one != Role.ADMIN]
-        value = self.seal(values, self._purpose, LONGEST_MS)
-        return self.cookie_arguments(self.cookie_name, value, LONGEST_MS)
+        value = self.seal(values, self._purpose, session.lasts_ms)
+        return self.cookie_arguments(self.cookie_name, value, session.lasts_ms)
 
     def cookie_arguments(self, name: str, value: str, lasts_ms: int) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for a cookie that only the console reads."""

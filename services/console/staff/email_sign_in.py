@@ -20,7 +20,7 @@ from garant.client.support import staff
 from garant.client.support.backups import GET_BACKUPS
 from garant.time import DAY
 from services.console.access.browser_security import local_path
-from services.console.access.sessions import Session
+from services.console.access.sessions import LONGEST_MS, Session
 from services.console.pages.renderer import read_locale
 from services.console.people import Person, Role
 from services.console.staff.request import RequestContext
@@ -87,7 +87,11 @@ def _are_links_paused() -> bool:
 
 @ROUTES.get("/sign-in")
 def show(request: _Visitor, after: str = "/") -> Response:
-    return request.render("people/sign_in.html", step="paused" if _are_links_paused() else "ask", after=after)
+    """The form that asks for a link. It tells somebody whose session is restricted why they are here."""
+    session = request.request.state.session
+    step = "sign_in_old" if session and session.is_restricted(request.now) else "ask"
+    step = "paused" if _are_links_paused() else step
+    return request.render("people/sign_in.html", step=step, after=local_path(after))
 
 
 @ROUTES.post("/sign-in")
@@ -117,6 +121,8 @@ def use_link(request: _Visitor) -> Response:
     sessions, pending = request.console.sessions, _read_pending(request)
     secret, after = _LINK_SECRET.search(request.form.values.get("link", "")), pending.get("after", "/")
     body = {"secret": secret[0] if secret else "missing", "asked": pending.get("asked")}
+    if "stay_signed_in" in request.form.values:  # support of 0.5.0 refuses the field, even if it is false
+        body["stay_signed_in"] = True
     try:
         started = _SUPPORT.call(staff.START_STAFF_SESSION, body=body)
     except RequestRefused as refusal:
@@ -126,5 +132,11 @@ def use_link(request: _Visitor) -> Response:
         return request.render("people/sign_in.html", status, step=step, after=after)
     person, response = _as_person(started.member), RedirectResponse(local_path(after), 303)
     log.info("console.signed-in", person=person.id, roles=person.roles)
-    response.set_cookie(**sessions.cookie(structs.replace(sessions.start(person), id=started.secret)))
+    if replaced := request.request.state.session:  # a copy of its cookie could otherwise work for days
+        with suppress(RequestRefused):  # the link is used up, so the sign-in must succeed
+            _SUPPORT.call(staff.END_STAFF_SESSION, body={"secret": replaced.id})
+    session = structs.replace(
+        sessions.start(person), id=started.secret, lasts_ms=started.lasts_ms or LONGEST_MS
+    )
+    response.set_cookie(**sessions.cookie(session))
     return response

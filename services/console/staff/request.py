@@ -133,6 +133,11 @@ class RequestContext(PageContext):
         return self.session is not None
 
     @property
+    def is_restricted(self) -> bool:
+        """Whether the person must sign in again before sending a form that is not routine."""
+        return self.session is not None and self.session.is_restricted(self.now)
+
+    @property
     def form_token(self) -> str:
         """What each form sends along, as proof that it is ours."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)

@@ -40,7 +40,8 @@ class Screen:
     """`name` begins a screen's addresses and names its template folder. `position` orders the menu and the
     tabs, and `shortcut` is the letter that follows g on the keyboard. A screen with a `parent` is a tab of
     that entry of the menu, and has its texts too. It is listed only where the feature that it `needs` is in
-    use. Each of its further `tabs` is both the second part of a page's address and the key of its title."""
+    use. Each of its further `tabs` is both the second part of a page's address and the key of its title.
+    `is_routine` is the default for all its forms: see `post`."""
 
     name: str
     _: KW_ONLY
@@ -49,6 +50,7 @@ class Screen:
     parent: str = ""
     needs: Feature | None = None
     tabs: tuple[str, ...] = ()
+    is_routine: bool = False
 
     def __post_init__(self) -> None:
         self.routes = APIRouter(prefix=f"/{self.name}", default_response_class=HTMLResponse)
@@ -58,16 +60,22 @@ class Screen:
         """A page, for everybody who is signed in."""
         return self.routes.get(path, response_model=None)
 
-    def post(self, path: str, *roles: Role) -> Callable[[Handler], Handler]:
-        """What a form does, for people with one of the `roles`."""
+    def post(self, path: str, *roles: Role, is_routine: bool | None = None) -> Callable[[Handler], Handler]:
+        """What a form does, for people with one of the `roles`.
 
-        def check_role(request: Request) -> None:
-            if request.state.session is None:
+        Somebody who stays signed in must sign in again after 12 hours, unless the form `is_routine`. That is
+        meant for work on tickets and incidents, and for forms that change nothing."""
+        needs_recent_sign_in = not (self.is_routine if is_routine is None else is_routine)
+
+        def check_access(request: Request) -> None:
+            if (session := request.state.session) is None:
                 raise SignInNeeded
-            if not request.state.session.person.has(*roles):
+            if not session.person.has(*roles):
                 raise RoleMissing(roles)
+            if needs_recent_sign_in and session.is_restricted(request.app.state.console.clock()):
+                raise SignInNeeded
 
-        return self.routes.post(path, response_model=None, dependencies=[Depends(check_role)])
+        return self.routes.post(path, response_model=None, dependencies=[Depends(check_access)])
 
     def search(self, search: Search) -> Search:
         """Lets the command palette find what this screen shows."""

@@ -66,7 +66,7 @@ def read_notify(form: Form) -> dict[str, Any]:
     return {name: name in form.values for name in names}
 
 
-@SCREEN.post("/audience", *WRITERS)
+@SCREEN.post("/audience", *WRITERS, is_routine=True)
 def count(request: StaffRequest) -> Response:
     """Counts the recipients again after a field has changed, and renders only that part of the form."""
     return request.render(

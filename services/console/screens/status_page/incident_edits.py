@@ -54,7 +54,7 @@ def begin_edit(request: StaffRequest, incident: str, part: str) -> Response:
     )
 
 
-@SCREEN.post("/incidents/{incident}/edit/{part}", *WRITERS)
+@SCREEN.post("/incidents/{incident}/edit/{part}", *WRITERS, is_routine=True)
 def edit(request: StaffRequest, incident: str, part: str) -> Response:
     """Replaces the title, the post-mortem or an update's text in all languages."""
     form, old = request.form, _read_part(request, request.status.call(GET_INCIDENT, incident), part)
@@ -73,7 +73,7 @@ def edit(request: StaffRequest, incident: str, part: str) -> Response:
     return done or begin_edit(request, incident, part)
 
 
-@SCREEN.post("/incidents/{incident}/outages", *WRITERS)
+@SCREEN.post("/incidents/{incident}/outages", *WRITERS, is_routine=True)
 def choose_outage(request: StaffRequest, incident: str) -> Response:
     """Adds a measured outage to the incident, or removes it."""
     values = request.form.values
@@ -83,7 +83,7 @@ def choose_outage(request: StaffRequest, incident: str) -> Response:
     )
 
 
-@SCREEN.post("/incidents/{incident}/withdrawal", *WRITERS)
+@SCREEN.post("/incidents/{incident}/withdrawal", *WRITERS, is_routine=True)
 def withdraw(request: StaffRequest, incident: str) -> Response:
     """Withdraws the incident, or shows it again."""
     endpoint = REINSTATE_INCIDENT if "reinstate" in request.form.values else WITHDRAW_INCIDENT

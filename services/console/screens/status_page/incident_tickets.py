@@ -12,7 +12,7 @@ from services.console.staff.request import StaffRequest
 from shared.locales.locale import LANGUAGES
 
 
-@SCREEN.post("/incidents/{incident}/replies", Role.SUPPORT)
+@SCREEN.post("/incidents/{incident}/replies", Role.SUPPORT, is_routine=True)
 def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
     """Sends the reply, or its translation, to each ticked ticket; `then` may say to close them."""
     form, locale = request.form, request.locale

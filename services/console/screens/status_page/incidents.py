@@ -104,7 +104,7 @@ def _read_post(request: RequestContext) -> dict[str, Any]:
     return post | notify | ({"targets": targets} if targets or notify else {})
 
 
-@SCREEN.post("/incidents/new", *WRITERS)
+@SCREEN.post("/incidents/new", *WRITERS, is_routine=True)
 def open_incident(request: StaffRequest) -> Response:
     """Puts a new incident on the page, and notifies those whom the person has chosen."""
     form = request.form
@@ -150,7 +150,7 @@ def show(request: StaffRequest, incident: str) -> Response:
     )
 
 
-@SCREEN.post("/incidents/{incident}", *WRITERS)
+@SCREEN.post("/incidents/{incident}", *WRITERS, is_routine=True)
 def update(request: StaffRequest, incident: str) -> Response:
     """Adds an update; `then` may say that it resolves the incident."""
     form = request.form

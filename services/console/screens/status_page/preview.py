@@ -25,26 +25,26 @@ def stylesheet(request: StaffRequest, name: str) -> Response:
     return Response(found.body, media_type=found.headers["Content-Type"], headers=headers)
 
 
-@SCREEN.post("/preview/incident", *WRITERS)
+@SCREEN.post("/preview/incident", *WRITERS, is_routine=True)
 def preview_incident(request: StaffRequest) -> Response:
     """A new incident."""
     return _render(request, "/previews/incidents", _incident(request) | {"title": _texts(request, "title")})
 
 
-@SCREEN.post("/preview/incidents/{incident}", *WRITERS)
+@SCREEN.post("/preview/incidents/{incident}", *WRITERS, is_routine=True)
 def preview_update(request: StaffRequest, incident: str) -> Response:
     """An incident with one more update."""
     return _render(request, f"/previews/incidents/{quote_path(incident)}", _incident(request))
 
 
-@SCREEN.post("/preview/incidents/{incident}/post-mortem", *WRITERS)
+@SCREEN.post("/preview/incidents/{incident}/post-mortem", *WRITERS, is_routine=True)
 def preview_post_mortem(request: StaffRequest, incident: str) -> Response:
     """An incident with its post-mortem."""
     path = f"/previews/incidents/{quote_path(incident)}/post-mortem"
     return _render(request, path, {"text": _texts(request, "text")})
 
 
-@SCREEN.post("/preview/maintenance", *WRITERS)
+@SCREEN.post("/preview/maintenance", *WRITERS, is_routine=True)
 def preview_maintenance(request: StaffRequest) -> Response:
     """Planned maintenance."""
     starts_at = request.form.moment("starts_at", request.zone) or request.now

@@ -18,6 +18,7 @@ from garant.client.status.subscribers import (
     SEARCH_SUBSCRIBERS,
 )
 from services.console.pages.renderer import read_locale
+from services.console.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, name_components
 from services.console.staff.request import StaffRequest
@@ -27,7 +28,7 @@ _PAGE = 50
 
 
 @SCREEN.get("/subscribers")
-@SCREEN.routes.post("/subscribers", response_model=None)
+@SCREEN.post("/subscribers", *Role, is_routine=True)
 def list_subscribers(request: StaffRequest, after: str = "") -> Response:
     """A page of subscribers. A search is posted, so that no address gets into a URL."""
     search = request.form.values.get("search", "").strip()[:200]
@@ -44,7 +45,7 @@ def remove_subscriber(request: StaffRequest, subscriber: str) -> Response:
     return request.redirect("/status-page/subscribers", notice)
 
 
-@SCREEN.post("/subscribers/export", *WRITERS)
+@SCREEN.post("/subscribers/export", *WRITERS, is_routine=True)
 def export_subscribers(request: StaffRequest) -> Response:
     """All subscribers as a CSV file."""
     headers = {"Content-Disposition": 'attachment; filename="subscribers.csv"'}

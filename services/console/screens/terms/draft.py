@@ -162,7 +162,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     return _render_review(request, draft, preview, is_empty=is_empty)
 
 
-@SCREEN.post("/page", *PUBLISHERS)
+@SCREEN.post("/page", *PUBLISHERS, is_routine=True)
 def show_customer_page(request: StaffRequest) -> Response:
     """The SLA page of a draft, for the plan that was chosen in the review."""
     values = request.form.values
@@ -170,7 +170,7 @@ def show_customer_page(request: StaffRequest) -> Response:
     return request.render("status-page/preview.html", 200, page=page)
 
 
-@SCREEN.post("/comparison", *PUBLISHERS)
+@SCREEN.post("/comparison", *PUBLISHERS, is_routine=True)
 def show_comparison(request: StaffRequest) -> Response:
     """How far the comparison of a draft is, or its result."""
     draft, plan = request.form.values.get("draft", ""), request.form.values.get("plan") or None

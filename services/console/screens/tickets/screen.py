@@ -6,7 +6,7 @@ from garant.time import MINUTE
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
 
-SCREEN = Screen("tickets", position=2, shortcut="t", needs="tickets")
+SCREEN = Screen("tickets", position=2, shortcut="t", needs="tickets", is_routine=True)
 
 SEVERITIES = ("down", "serious", "moderate", "limited")
 KINDS = ("account", "bug", "global", "unclassified")
