@@ -32,6 +32,7 @@ from services.support.tickets.api.attachments import attachment_routes
 from services.support.tickets.api.outages import outage_routes
 from services.support.tickets.api.portal import portal_ticket_routes
 from services.support.tickets.api.reply_templates import reply_template_routes
+from services.support.tickets.api.signatures import signature_routes
 from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
 from services.support.tickets.people.api import erasure_routes
@@ -118,6 +119,7 @@ def build_api(
         rejection_routes(engine, clock),
         help_desk_routes(engine, settings, clock),
         reply_template_routes(engine),
+        signature_routes(engine),
         log_activity(api, engine, activity, clock, tickets, contacts),
     ):
         api.include_router(routes, dependencies=needs_token)

@@ -539,7 +539,7 @@ outgoing_emails = Table(
 relay first asked us to try again later; `return_token` is the part of the return address by which a bounce of
 this email is recognised, NULL if it went out with the address that all share. `incident` is
 set where the id is "incident/INCIDENT/UPDATE/RECIPIENT". `quotes` is the number of the email in `messages`
-that a reply quotes.
+that a reply quotes. The copies of a personal reply have the reply's Message-ID in `data`, not their own.
 
 Once an email is `packed`, its `data` is empty, and only `read_emails` has it; NULL still means erased. `base`
 is the email that it was compressed against, and a base names its `series` while it has room for more."""

@@ -76,6 +76,12 @@ class Ticket(Answer):
         description="The ticket's status with respect to its resolution deadline. Null if the ticket has no "
         "such deadline or was withdrawn",
     )
+    remind_at: Time | None = Field(default=None, description="The time that staff chose for a reminder")
+    returns_at: Time | None = Field(
+        default=None,
+        description="When a ticket with a reminder returns or returned to the work list: at `remind_at`, or "
+        "earlier if one of its deadlines is at risk",
+    )
 
 
 class RecordedEvent(Answer):
@@ -190,6 +196,12 @@ class LoggedWork(Ticket):
     )
 
 
+class Signature(Answer):
+    """The text below a person's replies from the console. It is empty if they have written none."""
+
+    text: str
+
+
 class Limits(Answer):
     """The size limits that the support service applies to requests."""
 
@@ -209,6 +221,9 @@ class TicketCounts(Answer):
     )
     overdue: int
     waiting_for_customer: int
+    set_aside: int = Field(
+        default=0, description="The number of tickets that a reminder hides. The other numbers leave them out"
+    )
     quarantined: int = Field(
         description="The number of quarantined emails that staff must release or discard"
     )
@@ -235,3 +250,6 @@ REPORT_VIEWER = Endpoint("POST", "/tickets/{ticket}/viewers", list[Viewer])
 LOG_WORK = Endpoint("POST", "/tickets/{ticket}/work", LoggedWork)
 CORRECT_WORK = Endpoint("POST", "/tickets/{ticket}/work/corrections", LoggedWork)
 SPLIT_EMAIL = Endpoint("POST", "/messages/{message}/split", Ticket)
+SET_REMINDER = Endpoint("POST", "/tickets/{ticket}/reminder", Ticket)
+GET_SIGNATURE = Endpoint("GET", "/signatures/{person}", Signature)
+PUT_SIGNATURE = Endpoint("PUT", "/signatures/{person}", Signature)

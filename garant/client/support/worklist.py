@@ -60,4 +60,5 @@ class TicketGroup(Answer):
 GET_WORKLIST = Endpoint("GET", "/worklist", Worklist)
 GET_OPEN_TICKETS = Endpoint("GET", "/worklist/tickets", OpenTickets)
 GET_TICKET_GROUPS = Endpoint("GET", "/worklist/ticket-groups", dict[str, TicketGroup])
+GET_NEXT_TICKET = Endpoint("GET", "/worklist/next-ticket", Ticket)
 LIST_UNDELIVERED_EMAILS = Endpoint("GET", "/worklist/emails", list[ListedEmail])

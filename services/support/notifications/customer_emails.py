@@ -174,7 +174,7 @@ def queue_notice(
     values: Mapping[str, Any],
     now: int,
     files: tuple[AttachedFile, ...],
-    **about: str,
+    **about: Any,
 ) -> bool | None:
     """Queues the email of the template `purpose`. Returns whether it is new; None for an invalid address."""
     values = {"name": to.name, **vendor_values(settings), **values}

@@ -119,8 +119,10 @@ def queue_status_email(
     id, kind = notification.id, notification.about.kind
     incident = notification.post.split("/")[1] if notification.post and kind == "incident" else None
     email = write_status_email(settings, notification, now, is_customer=account is not None)
-    about = {"contact": notification.contact, "account": account, "incident": incident}
-    if is_new := queue_email(connection, id, f"status-{kind}", email, **about):
+    purpose, contact = f"status-{kind}", notification.contact
+    if is_new := queue_email(
+        connection, id, purpose, email, contact=contact, account=account, incident=incident
+    ):
         log.info("status_notification.queued", email=id, kind=kind)
     return is_new
 

@@ -7,6 +7,7 @@ from sqlalchemy import ColumnElement, Connection, and_, func, or_, select, tuple
 from garant.client.support.tickets import Ticket, TicketCounts
 from services.support.tables import messages, ticket_words, tickets
 from services.support.tickets.full_text import has_words
+from services.support.tickets.reminders import is_set_aside
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.ticket_queries import ticket_at
 from shared.requests.support.tickets import TicketFilter
@@ -32,6 +33,7 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
         (wanted.overdue, _overdue(now)),
         (wanted.waiting_for_customer, _OPEN & _c.waiting_for_customer),
         (wanted.moved, _c.moved_to.is_not(None)),
+        (wanted.set_aside, is_set_aside(now)),
     )
     for is_wanted, condition in conditions:
         if is_wanted is not None:
@@ -47,11 +49,13 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
 
 def count_tickets(connection: Connection, person: str | None, now: int) -> TicketCounts:
     """How many tickets are open at `now` (ms), and how many of them are `person`'s (a staff id), late, or
-    waiting for the customer."""
+    waiting for the customer. Those that are set aside count only as such."""
+    aside = is_set_aside(now)
     open_tickets = select(
-        func.count().label("open"),
-        func.count().filter(_c.assignee.is_(None)).label("unassigned"),
-        func.count().filter(_c.assignee == (person or "")).label("mine"),
+        func.count().filter(~aside).label("open"),
+        func.count().filter(_c.assignee.is_(None), ~aside).label("unassigned"),
+        func.count().filter(_c.assignee == (person or ""), ~aside).label("mine"),
+        func.count().filter(aside).label("set_aside"),
         func.count().filter(_overdue(now)).label("overdue"),
         func.count().filter(_c.waiting_for_customer).label("waiting_for_customer"),
     ).where(_OPEN)

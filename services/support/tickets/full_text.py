@@ -27,6 +27,7 @@ from sqlalchemy import (
 
 from services.support.email.reading.parse_email import parse_email
 from services.support.email.sending.outbox import TEXT_BYTES, get_email
+from services.support.email.writing.render_email import FOOTER_MARK
 from services.support.tables import (
     addresses,
     contacts,
@@ -80,7 +81,8 @@ def index_ticket(connection: Connection, ticket: str) -> None:
     texts += [text for row in connection.execute(_TEXTS, which) for text in row if text]
     for reply, beginning in connection.execute(_REPLIES, which).all():
         if data := beginning or get_email(connection, reply).data:  # empty if it is packed
-            texts.append(parse_email(data).text)
+            # Without the quote, whose words must go when the quoted email moves or is erased.
+            texts.append(parse_email(data).text.rsplit(FOOTER_MARK, 1)[0])
     connection.execute(_DELETE, which)
     connection.execute(_INSERT, which | {"words": join_words("\n".join(texts))})
 

@@ -150,7 +150,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
         record_event(connection, events.TicketReopened(stays.account, stays.ticket, now), clock)
     record_event(connection, events.TicketWithdrawn(goes.account, goes.ticket, now), clock)
     waits_for_us = any(one.status == "open" and not one.waiting_for_customer for one in rows.values())
-    values: dict[str, Any] = {"waiting_for_customer": not waits_for_us}
+    values: dict[str, Any] = {"waiting_for_customer": not waits_for_us, "remind_at": None}
     if not has_recipient:
         values["contact"] = goes.contact
     if stays.assignee is None:

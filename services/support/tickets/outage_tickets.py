@@ -124,7 +124,7 @@ def send_incident_reply(
         raise InvalidRequest(f"a colleague has answered ticket {ticket} meanwhile")
     text = reply.texts.get(row.language) or next(iter(reply.texts.values()))
     own_key = key and sha256(f"{key} {ticket} {text}".encode()).hexdigest()
-    if not answer_ticket(connection, settings, ticket, text, clock, own_key):
+    if not answer_ticket(connection, settings, ticket, text, clock, own_key, is_personal=True):
         return
     if row.kind == "unclassified":
         record_event(connection, events.TicketClassified(row.account, ticket, "global", clock()), clock)

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from hashlib import sha256
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from garant.client.support.contacts import Recipient
 from garant.errors import Conflict, InvalidRequest
+from services.support.email.reading.own_addresses import is_our_mailbox
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_reply
 from services.support.installation.profile.store import apply_profile
@@ -16,8 +18,9 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.people.participants import read_participants
+from services.support.tickets.personal_replies import write_personal_reply
 from services.support.tickets.ticket_commands import record_response
-from services.support.tickets.ticket_emails import queue_ticket_email
+from services.support.tickets.ticket_emails import queue_ticket_email, write_ticket_email
 from services.support.tickets.ticket_events import get_ticket, lock_ticket
 from shared.clock import Clock
 
@@ -33,10 +36,12 @@ def answer_ticket(
     key: str | None = None,
     attachments: tuple[AttachedFile, ...] = (),
     copies_to: Sequence[str] | None = None,
+    *,
+    is_personal: bool = False,
 ) -> bool:
     """Email `text` with the attachments to the person who asked and record the response; returns whether
     there was anything new. Each address in `copies_to` gets the same in an email of its own; by default
-    those in the ticket who get replies.
+    those in the ticket who get replies. For `is_personal`, see `queue_reply`.
 
     The response counts from now: the email is in the outbox, and the customer does not wait for a person
     while our relay is away. An email that is stuck, is refused or bounces is on the work list; the response
@@ -59,7 +64,9 @@ def answer_ticket(
         return False
     if key is not None and any(one.startswith(f"{_digest(key)}.") for one in sent):
         raise Conflict(f"idempotency key {key!r} was already used for a different text; choose a new one")
-    queue_reply(connection, settings, ticket, text, email_key, clock, attachments, copies_to)
+    queue_reply(
+        connection, settings, ticket, text, email_key, clock, attachments, copies_to, is_personal=is_personal
+    )
     record_response(connection, ticket, None, clock, key)
     return True
 
@@ -73,9 +80,14 @@ def queue_reply(
     clock: Clock,
     attachments: tuple[AttachedFile, ...] = (),
     copies_to: Sequence[str] | None = None,
+    *,
+    is_personal: bool = False,
 ) -> None:
     """Put a reply to the person who asked, and its copies, into the outbox, once for each `email_key`. Raises
-    InvalidRequest where somebody cannot be written to."""
+    InvalidRequest where somebody cannot be written to.
+
+    All recipients of a personal reply get the very same email, which names them in To and Cc. Each still has
+    a row in the outbox, and so a delivery state of their own."""
     row = get_ticket(connection, ticket)
     people = read_participants(connection, settings, row)
     to = people.recipient
@@ -85,15 +97,26 @@ def queue_reply(
             "and record the response without a text"
         )
     settings = apply_profile(connection, settings)
-    rendered = render_reply(text, to.language, ticket, settings.sender_name)
     wanted = people.copies if copies_to is None else copies_to
     others = [one for one in wanted if one.lower() != to.address.lower()]
+    shared, quotes = None, None
+    if is_personal:
+        others = [one for one in dict.fromkeys(map(str.lower, others)) if not is_our_mailbox(one, settings)]
+        everybody = {to.address.lower(), *others}
+        rendered, quotes = write_personal_reply(connection, settings, ticket, text, to.language, everybody)
+        email = write_ticket_email(connection, settings, row, to, _PURPOSE, rendered, clock, email_key)
+        shared = replace(email, cc=tuple(others), attachments=attachments)
+    else:
+        rendered = render_reply(text, to.language, ticket, settings.sender_name)
     copies = (
         (Recipient(one, "", to.language), "copy", f"{email_key}.{_digest(one.lower())}") for one in others
     )
     for recipient, purpose, key in ((to, _PURPOSE, email_key), *copies):
         if not queue_ticket_email(
-            connection, settings, row, recipient, purpose, rendered, clock, key, attachments=attachments
+            *(connection, settings, row, recipient, purpose, rendered, clock, key),
+            attachments=attachments,
+            quotes=quotes,
+            shared=shared,
         ):
             raise InvalidRequest("no email can be sent to one of the addresses: respond another way")
     index_ticket(connection, ticket)

@@ -15,7 +15,7 @@ from garant.client.support.contacts import Recipient
 from garant.email_address import InvalidAddress
 from services.support.email.reading.threads import link_message, reply_subject
 from services.support.email.sending.outbox import queue_email
-from services.support.email.writing.compose_email import AttachedFile, HeaderInjection
+from services.support.email.writing.compose_email import AttachedFile, Email, HeaderInjection
 from services.support.email.writing.render_email import RenderedEmail
 from services.support.email.writing.write_email import write_email
 from services.support.settings import SupportSettings
@@ -38,14 +38,43 @@ def queue_ticket_email(
     key: str = "",
     headers: tuple[tuple[str, str], ...] = (),
     attachments: tuple[AttachedFile, ...] = (),
+    *,
+    quotes: int | None = None,
+    shared: Email | None = None,
 ) -> bool:
     """Put the email `ticket/TICKET/PURPOSE[/KEY]` into the outbox, once however often it is written. Returns
-    False where an address or a name is not valid in an email."""
-    keys = [ticket.ticket, key] if key else [ticket.ticket]
-    email = write_email(
+    False where an address or a name is not valid in an email. `quotes` and `shared` are as in
+    `queue_email`."""
+    email = write_ticket_email(
+        connection, settings, ticket, to, purpose, rendered, clock, key, headers, attachments
+    )
+    id = "/".join(filter(None, ("ticket", ticket.ticket, purpose, key)))
+    try:
+        about = {"ticket": ticket.ticket, "contact": to.contact, "account": ticket.account}
+        queue_email(connection, id, purpose, email, quotes=quotes, shared=shared, **about)
+    except (HeaderInjection, InvalidAddress):
+        return False
+    link_message(connection, email.message_id, ticket.ticket)
+    return True
+
+
+def write_ticket_email(
+    connection: Connection,
+    settings: SupportSettings,
+    ticket: Row[Any],
+    to: Recipient,
+    purpose: str,
+    rendered: RenderedEmail,
+    clock: Clock,
+    key: str = "",
+    headers: tuple[tuple[str, str], ...] = (),
+    attachments: tuple[AttachedFile, ...] = (),
+) -> Email:
+    """An email with the ticket's subject, in the thread of the customer's emails."""
+    return write_email(
         settings,
         purpose,
-        ".".join(keys),
+        f"{ticket.ticket}.{key}" if key else ticket.ticket,
         to,
         replace(rendered, subject=reply_subject(ticket.ticket, ticket.subject or "")),
         clock(),
@@ -53,14 +82,6 @@ def queue_ticket_email(
         headers=headers,
         attachments=attachments,
     )
-    id = "/".join(["ticket", ticket.ticket, purpose, *keys[1:]])
-    try:
-        about = {"ticket": ticket.ticket, "contact": to.contact, "account": ticket.account}
-        queue_email(connection, id, purpose, email, **about)
-    except (HeaderInjection, InvalidAddress):
-        return False
-    link_message(connection, email.message_id, ticket.ticket)
-    return True
 
 
 def _references(connection: Connection, ticket: str) -> tuple[str, ...]:

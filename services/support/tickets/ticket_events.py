@@ -173,8 +173,8 @@ def opening_note(ticket: str) -> str:
 
 
 def note_customer_message(connection: Connection, ticket: str) -> None:
-    """The ticket waits for us again: the customer wrote, or staff have more to do."""
-    update_ticket(connection, ticket, waiting_for_customer=False)
+    """The ticket waits for us again, which ends a reminder: the customer wrote, or it was handed over."""
+    update_ticket(connection, ticket, waiting_for_customer=False, remind_at=None)
 
 
 def email_origin(number: int) -> str:
@@ -239,7 +239,8 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
                 return False
             update_ticket(connection, event.ticket, kind=event.kind)
         case events.FirstResponseSent():
-            update_ticket(connection, event.ticket, waiting_for_customer=True)
+            if (ticket.remind_at or 0) <= event.at:  # a reminder that is still to come stays
+                update_ticket(connection, event.ticket, waiting_for_customer=True, remind_at=None)
             if ticket.responded_at is not None and ticket.responded_at <= event.at:
                 return False  # of several responses the earliest counts
             update_ticket(connection, event.ticket, responded_at=event.at)
@@ -248,7 +249,7 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
         case events.TicketClosed():
             if ticket.status != "open":
                 return False
-            update_ticket(connection, event.ticket, status="closed", closed_at=event.at)
+            update_ticket(connection, event.ticket, status="closed", closed_at=event.at, remind_at=None)
         case events.TicketReopened():
             if ticket.status == "withdrawn":
                 raise InvalidRequest(f"ticket {event.ticket} was withdrawn; open a new one")
@@ -258,7 +259,7 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
         case events.TicketWithdrawn():
             if ticket.status == "withdrawn":
                 return False
-            update_ticket(connection, event.ticket, status="withdrawn")
+            update_ticket(connection, event.ticket, status="withdrawn", remind_at=None)
     return True
 
 

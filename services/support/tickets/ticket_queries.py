@@ -15,6 +15,7 @@ from services.support.subscriptions.remaining_quota import list_remaining_quotas
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events
 from services.support.tickets.notes import list_notes
 from services.support.tickets.people.participants import read_participants
+from services.support.tickets.reminders import find_return_time
 from services.support.tickets.ticket_commands import list_work
 from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.viewers import list_viewers
@@ -76,7 +77,8 @@ class TicketRow:
 
 
 def _ticket_values(row: Row[Any], now: int) -> dict[str, Any]:
-    return {**row._mapping, "sla_status": _sla_status(row, now), "resolution": _resolution(row, now)}
+    states = {"sla_status": _sla_status(row, now), "resolution": _resolution(row, now)}
+    return {**row._mapping, **states, "returns_at": find_return_time(row)}
 
 
 def _resolution(ticket: Row[Any], now: int) -> ResolutionStatus | None:

@@ -9,6 +9,7 @@ from sqlalchemy import ColumnElement, Connection, Row, case, func, or_, select
 
 from garant.client.support.outbox import ListedEmail
 from garant.client.support.ticket_groups import group_tickets
+from garant.client.support.tickets import Ticket
 from garant.client.support.worklist import OpenTickets, TicketGroup, UnclassifiedWork, Worklist
 from garant.time import MINUTE
 from services.support.email.sending.outbox import UNDELIVERED
@@ -16,7 +17,11 @@ from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised
 from services.support.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
+from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.reminders import is_set_aside
+from services.support.tickets.ticket_events import is_from_help_desk
 from services.support.tickets.ticket_queries import TicketRow, ticket_at
+from services.support.tickets.viewers import list_viewers
 from shared.calendar import local_date
 
 LIST_LENGTH = 200
@@ -33,14 +38,15 @@ _STUCK_MS = 5 * MINUTE
 
 def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
     """The open tickets at `now` (ms): first those that are overdue or at risk, then the others by when they
-    are due, then the answered ones, beginning with those whose resolution is overdue or at risk."""
-    waiting, answered = _read_open_rows(connection, now)
+    are due, then the answered ones, beginning with those whose resolution is overdue or at risk. Tickets
+    that are set aside are left out."""
+    (waiting, answered), in_view = _read_open_rows(connection, now), ~is_set_aside(now)
     return OpenTickets(
         now=now,
         waiting=[ticket_at(row, now) for row in waiting],
-        waiting_count=_count(connection, tickets.c.received_at, _UNANSWERED)[0],
+        waiting_count=_count(connection, tickets.c.received_at, _UNANSWERED & in_view)[0],
         answered=[ticket_at(row, now) for row in answered],
-        answered_count=_count(connection, tickets.c.received_at, _ANSWERED)[0],
+        answered_count=_count(connection, tickets.c.received_at, _ANSWERED & in_view)[0],
     )
 
 
@@ -55,6 +61,33 @@ def read_ticket_groups(
     }
 
 
+def find_next_ticket(connection: Connection, now: int, person: str | None, after: str) -> Ticket | None:
+    """The first ticket in the order of `group_tickets` that `person` should answer after the ticket `after`.
+    Tickets that a colleague is assigned to or is looking at are skipped, so two people get different
+    ones."""
+    waiting, answered = ([TicketRow(row, now) for row in rows] for rows in _read_open_rows(connection, now))
+    for group in group_tickets(waiting, answered, person).values():
+        for row in (one.row for one in group if one.assignee in (None, person)):
+            if row.ticket == after or is_from_help_desk(row.origin) or not _needs_reply(connection, row):
+                continue
+            if all(one.person == person for one in list_viewers(connection, row.ticket, now)):
+                return ticket_at(row, now)
+    return None
+
+
+def _needs_reply(connection: Connection, ticket: Row[Any]) -> bool:
+    """Whether the customer wrote last. A ticket that staff only keep open for more work needs no reply."""
+    if ticket.responded_at is None or ticket.waiting_for_customer:
+        return ticket.responded_at is None
+    m, c = messages.c, outgoing_emails.c
+    received = select(func.max(func.coalesce(m.decided_at, m.ingested_at)))
+    received = received.where(m.ticket == ticket.ticket, ~m.is_note)
+    replied = select(func.max(c.created_at)).where(c.ticket == ticket.ticket, c.purpose == "reply")
+    queries = (received.where(m.state.in_(BY_CUSTOMER)), received.where(m.state == "staff"), replied)
+    by_customer, *by_staff = (connection.scalar(query) or 0 for query in queries)
+    return bool(by_customer > max(ticket.responded_at, *by_staff))
+
+
 def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]], Sequence[Row[Any]]]:
     """Those without a first response, and the others."""
     at_risk = or_(
@@ -65,7 +98,10 @@ def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]
     urgent_first = case((tickets.c.due_at.is_not(None) & at_risk, 0), else_=resolution_urgent)
     due_first = (urgent_first, tickets.c.due_at.is_(None), tickets.c.due_at, resolution_due)
     answered_first = (resolution_urgent, tickets.c.waiting_for_customer, resolution_due)
-    return _list(connection, _UNANSWERED, *due_first), _list(connection, _ANSWERED, *answered_first)
+    in_view = ~is_set_aside(now)
+    return _list(connection, _UNANSWERED & in_view, *due_first), _list(
+        connection, _ANSWERED & in_view, *answered_first
+    )
 
 
 def _is_undelivered(now: int) -> ColumnElement[bool]:

@@ -84,8 +84,12 @@ class Respond(ChangeTicket):
     copies_to: list[EmailAddress] | None = Field(
         default=None,
         max_length=50,
-        description="Exactly who else gets the text, each in an email of their own; by default the ticket's "
-        "`copies_to`",
+        description="Exactly who else gets the text; by default the ticket's `copies_to`",
+    )
+    personal: bool = Field(
+        default=False,
+        description="Send it as the console does: one email that names everybody in To and Cc, with the "
+        "author's signature and a quote. Otherwise each recipient gets an email of their own",
     )
     keep_open: bool = Field(default=False, description="The ticket then waits for us, not for the customer")
 
@@ -98,6 +102,18 @@ class Respond(ChangeTicket):
         if self.text is None and (self.attachments or self.copies_to):
             raise ValueError("attachments and copies need a text that goes out")
         return self
+
+
+class SetReminder(RequestBody):
+    """When the ticket returns to the work list. Without `at`, the reminder is removed."""
+
+    at: RequestTime | None = None
+
+
+class PutSignature(RequestBody):
+    """The plain text that stands below a person's replies. An empty text removes the signature."""
+
+    text: Annotated[str, StringConstraints(strip_whitespace=True, max_length=1_000, pattern=r"^[^\x00]*$")]
 
 
 class ChooseParticipant(RequestBody):
@@ -121,7 +137,8 @@ class CorrectWork(ChangeTicket):
     entry: Id
     minutes: Minutes
     description: Line | None = Field(
-        default=None, description="What was done. Without this field the description stays; null removes it"
+        default=None,
+        description="What was done. Without this field it stays. An empty text or null removes it",
     )
 
 
@@ -182,6 +199,7 @@ class TicketFilter(BaseModel):
     waiting_for_customer: bool | None = Field(
         default=None, description="Whether it is open, and the customer is to write next"
     )
+    set_aside: bool | None = Field(default=None, description="Whether a reminder keeps it off the work list")
     moved: bool | None = Field(default=None, description="Whether it was moved, or merged into another")
     q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
         default="",

@@ -28,7 +28,13 @@ FAILED = (
 
 
 def test_a_delivery_report_is_a_bounce_of_the_email_that_it_quotes() -> None:
-    expected = Bounce("<reply.T-1@garant.example>", "5.1.1", True, "550 5.1.1 no such user")
+    expected = Bounce(
+        "<reply.T-1@garant.example>",
+        "5.1.1",
+        True,
+        "550 5.1.1 no such user",
+        addresses=("anna@demo.example",),
+    )
     assert parse_bounce(report(FAILED)) == expected
 
 
@@ -48,7 +54,13 @@ def test_of_several_recipients_the_one_that_failed_counts() -> None:
 def test_a_bounce_without_a_report_must_come_from_a_mail_system_and_quote_our_message_id() -> None:
     head = b"Return-Path: <>\r\nFrom: MAILER-DAEMON@demo.example\r\nSubject: failure notice\r\n\r\n"
     body = b"<anna@demo.example>:\r\n550 5.1.1 no such user\r\n\r\nMessage-Id: <reply.T-1@garant.example>\r\n"
-    expected = Bounce("<reply.T-1@garant.example>", "5.1.1", True, "550 5.1.1 no such user")
+    expected = Bounce(
+        "<reply.T-1@garant.example>",
+        "5.1.1",
+        True,
+        "550 5.1.1 no such user",
+        addresses=("anna@demo.example",),
+    )
     assert parse_bounce(head + body) == expected
     person = head.replace(b"MAILER-DAEMON", b"anna")
     assert parse_bounce(person.replace(b"<>", b"<a@b.ch>").replace(b"failure", b"a") + body) is None

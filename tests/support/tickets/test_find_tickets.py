@@ -146,7 +146,14 @@ def test_a_long_list_comes_in_pages(http: httpx.Client, tickets: dict[str, str])
 @pytest.mark.usefixtures("tickets")
 def test_the_counts_are_those_of_whoever_asks(engine: Engine, http: httpx.Client) -> None:
     store_email(engine)
-    counts = {"open": 4, "unassigned": 3, "overdue": 1, "waiting_for_customer": 1, "quarantined": 1}
+    counts = {
+        "open": 4,
+        "unassigned": 3,
+        "overdue": 1,
+        "waiting_for_customer": 1,
+        "quarantined": 1,
+        "set_aside": 0,
+    }
     assert http.get("/ticket-counts", headers=BEA).json() == {**counts, "mine": 1}
     assert http.get("/ticket-counts").json() == {**counts, "mine": 0}
 

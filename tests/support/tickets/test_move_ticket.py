@@ -46,7 +46,9 @@ def test_a_reassigned_ticket_takes_emails_work_and_receipt_along(engine: Engine,
     assert (shown["account"], shown["subscription"], shown["language"]) == ("A-1", "S-1", "fr")
     assert shown["received_at"] == "2026-11-27T08:15:00.000Z"
     assert [one["message"] for one in shown["messages"]] == [number]
-    assert shown["work"] == [{"entry": "1", "minutes": 30, "at": "2026-11-27T08:40:00.000Z"}]
+    assert shown["work"] == [
+        {"entry": "1", "minutes": 30, "at": "2026-11-27T08:40:00.000Z", "description": None}
+    ]
     withdrawn = http.get(f"/tickets/{old}").json()
     assert (withdrawn["status"], withdrawn["messages"], withdrawn["work"][0]["minutes"]) == (
         *("withdrawn", [], 0),

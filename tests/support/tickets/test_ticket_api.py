@@ -124,7 +124,7 @@ def test_each_thing_that_staff_do_is_one_event_however_often_it_is_sent(
         *("WorkCorrected", "TicketClosed", "TicketReopened", "TicketWithdrawn"),
     ]
     shown = http.get(f"/tickets/{ticket}").json()
-    assert shown["work"] == [{"entry": "1", "minutes": 20, "at": at}]
+    assert shown["work"] == [{"entry": "1", "minutes": 20, "at": at, "description": None}]
     assert (shown["kind"], shown["severity"]) == ("account", "down")
     assert (shown["status"], shown["responded_at"]) == ("withdrawn", at)
     assert [one["event"]["type"] for one in shown["events"]] == event_names(engine, ticket)

@@ -33,6 +33,7 @@ _DELAYED = re.compile(
     re.IGNORECASE,
 )
 _QUOTES = re.compile(r"^[ \t>]*(received|return-path|message-id):", re.IGNORECASE | re.MULTILINE)
+_ADDRESS = re.compile(r"[a-z0-9][a-z0-9._%+'=-]{0,63}@[a-z0-9.-]{1,253}(?<!\.)")
 _REPORT_MOST = 65_536
 _QUOTED_MOST = 262_144
 
@@ -42,7 +43,7 @@ class Bounce(Struct, frozen=True):
 
     `message_id` is that of our email as the bounce quotes it, in angle brackets. `status` is as in RFC 3463.
     `permanent` is False for a delay: the email may still arrive. `tokens` are those of the return addresses
-    to which the bounce came.
+    to which the bounce came. `addresses` are those that the report names, in lower case.
     """
 
     message_id: str | None
@@ -50,6 +51,7 @@ class Bounce(Struct, frozen=True):
     permanent: bool
     diagnostic: str
     tokens: tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
 
 
 def new_return_token() -> str:
@@ -107,9 +109,14 @@ def _parse_delivery_status(report: bytes, about: Bounce) -> list[Bounce]:
                 status=status[0] if status and "2" not in (kind, status[1]) else f"{kind}.0.0",
                 permanent=kind == "5",
                 diagnostic=sanitize_header(diagnostic[2] or diagnostic[0], 300),
+                addresses=_find_addresses(*fields.all("original-recipient"), *fields.all("final-recipient")),
             )
         )
     return bounces
+
+
+def _find_addresses(*texts: str) -> tuple[str, ...]:
+    return tuple(_ADDRESS.findall(" ".join(texts)[:_REPORT_MOST].lower()))
 
 
 def _quoted_message_id(raw: bytes, part: Part) -> str | None:
@@ -152,4 +159,5 @@ def _parse_free_text(
         enhanced_code = f"{code[1][0]}.0.0" if code else "5.0.0" if permanent else "4.0.0"
     line = next((line for line in text.splitlines() if _STATUS.search(line) or _CODE.search(line)), "")
     diagnostic = sanitize_header(line, 300)
+    about = replace(about, addresses=_find_addresses(*headers.all("x-failed-recipients"), text))
     return [replace(about, status=enhanced_code, permanent=permanent, diagnostic=diagnostic)]

@@ -81,12 +81,16 @@ def queue_email(
     account: str | None = None,
     notification: str | None = None,
     incident: str | None = None,
+    quotes: int | None = None,
+    shared: Email | None = None,
 ) -> bool:
     """Queue an email in the caller's transaction. Returns False, and changes nothing, if its id is there.
 
     `id` names what the email is about and is always the same for the same thing
     ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
-    notification that it belongs to, if any. Raises HeaderInjection, InvalidAddress.
+    notification that it belongs to, if any. `quotes` is the number of the received email that it quotes.
+    Where several recipients get the same `shared` email, that one is sent, and `email` only gives the row its
+    recipient and a Message-ID of its own. Raises HeaderInjection, InvalidAddress.
     """
     row = {
         "id": id,
@@ -96,9 +100,10 @@ def queue_email(
         "account": account,
         "notification": notification,
         "incident": incident,
+        "quotes": quotes,
         "recipient": email.to,
         "message_id": email.message_id,
-        "data": compose_email(brand_email(email, read_brand(connection))),
+        "data": compose_email(brand_email(shared or email, read_brand(connection))),
         "state": "waiting",
         "attempts": 0,
         "created_at": email.date_ms,
@@ -219,14 +224,16 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
     """
     by_address = _columns.return_token.in_(bounce.tokens)
     by_message_id = _columns.return_token.is_(None) & (_columns.message_id == bounce.message_id)
-    row = connection.execute(
-        select(_columns.id, _columns.state, _columns.recipient)
-        .where(by_address | by_message_id)
-        .limit(1)
-        .with_for_update()
-    ).one_or_none()
+    query = select(*_columns["id", "state", "recipient", "ticket", "return_token"]).with_for_update()
+    row = connection.execute(query.where(by_address | by_message_id).limit(1)).one_or_none()
     if row is None:
         return None
+    if row.return_token is None and row.ticket is not None:
+        # A reply may share its Message-ID with its copies, so only the report says whose email came back.
+        is_copy = _columns.id.startswith("/copy/".join(row.id.rsplit("/reply/", 1)) + ".", autoescape=True)
+        copies = connection.execute(query.where(_columns.ticket == row.ticket, is_copy))
+        by_recipient = {(one.recipient or "").lower(): one for one in (row, *copies)}
+        row = next((by_recipient[one] for one in bounce.addresses if one in by_recipient), row)
     report = hide_link_secrets(f"{bounce.status} {bounce.diagnostic}".strip())
     changes: dict[str, object] = {"reason": report}
     if not bounce.permanent:

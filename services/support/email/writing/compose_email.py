@@ -41,7 +41,7 @@ class AttachedFile(Struct, frozen=True):
 
 
 class Email(Struct, frozen=True):
-    """An email to one recipient.
+    """An email to one recipient, which may name further addresses in `cc`.
 
     `sender` and `to` are addresses; their names may be empty. `date_ms` is in ms since the epoch. Message-IDs
     have their angle brackets; the last of `references` is the email that this one answers. `headers` are
@@ -62,6 +62,7 @@ class Email(Struct, frozen=True):
     attachments: tuple[AttachedFile, ...] = ()
     logo: bytes = b""
     """A PNG that `html` shows under its `logo_id`."""
+    cc: tuple[str, ...] = ()
 
 
 def compose_email(email: Email) -> bytes:
@@ -78,6 +79,8 @@ def compose_email(email: Email) -> bytes:
         ("Subject", _unstructured("Subject", email.subject)),
         ("Message-ID", [_id("Message-ID", email.message_id)]),
     ]
+    if email.cc:
+        headers.insert(3, ("Cc", ", ".join(map(normalize_address, email.cc)).split(" ")))
     if email.references:
         references = [_id("References", one) for one in email.references]
         headers += [("In-Reply-To", references[-1:]), ("References", references)]

@@ -31,6 +31,8 @@ _LONGEST_LABEL = 32
 _LONGEST_SUBJECT = 200
 _LONGEST_VALUE = 300
 _LINK = re.compile(r"https?://\S+")
+FOOTER_MARK = "\n\n--\n"
+"""What stands between a reply and its footer. A quote follows the footer after a blank line."""
 
 
 class RenderedEmail(Struct, frozen=True):
@@ -39,6 +41,14 @@ class RenderedEmail(Struct, frozen=True):
     subject: str
     text: str
     html: str
+
+
+class Quote(Struct, frozen=True):
+    """The `text` that a reply quotes: `name` wrote it at `time`, which is worded already."""
+
+    name: str
+    time: str
+    text: str
 
 
 class Block(Struct, frozen=True):
@@ -89,9 +99,25 @@ def render_email(
 def render_reply(text: str, language: Language, ticket: str, sender: str) -> RenderedEmail:
     """Render what staff wrote, line by line, and below it who it is from. The subject is the ticket's."""
     footer = _fill_template("reply", language, {"ticket": ticket, "sender": sender}).strip()
-    text = text.strip("\n") + f"\n\n--\n{footer}\n"
+    text = text.strip("\n") + f"{FOOTER_MARK}{footer}\n"
     blocks = [Block(lines=part.split("\n")) for part in text.strip("\n").split("\n\n")]
     return RenderedEmail(ticket, text, _html.render(language=language, subject=ticket, blocks=blocks))
+
+
+def render_personal_reply(
+    text: str, language: Language, ticket: str, sender: str, quote: Quote | None
+) -> RenderedEmail:
+    """Render a reply like `render_reply`, but with links in its HTML, and with the `quote` at its end."""
+    values = {"ticket": ticket, "sender": sender}
+    text = text.strip("\n") + FOOTER_MARK + _fill_template("reply", language, values).strip()
+    html_values: dict[str, Any] = {"language": language, "subject": ticket, "has_links": True}
+    html_values["blocks"] = [Block(lines=part.split("\n")) for part in text.split("\n\n")]
+    if quote is not None:
+        values = {"time": quote.time, "name": sanitize_header(quote.name, 100)}
+        intro, lines = _fill_template("reply-quote", language, values).strip(), quote.text.splitlines()
+        text += "\n".join(["\n", intro.replace("\u00a0", " "), *(f"> {line}".rstrip() for line in lines)])
+        html_values["quote"] = Block(heading=intro, lines=lines)
+    return RenderedEmail(ticket, text + "\n", _html.render(html_values))
 
 
 def _fill_template(template: str, language: Language, values: Mapping[str, Any]) -> str:

@@ -30,6 +30,7 @@ from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note
 from services.support.tickets.people.participants import choose_participant
+from services.support.tickets.reminders import set_reminder
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.requester import contact_of_account, find_requester
 from services.support.tickets.ticket_events import (
@@ -38,10 +39,10 @@ from services.support.tickets.ticket_events import (
     follow_move,
     get_ticket,
     lock_current_ticket,
-    note_customer_message,
     open_ticket,
     opening_note,
     record_event,
+    update_ticket,
 )
 from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
 from services.support.tickets.ticket_sender import add_sender_as_contact, describe_sender
@@ -152,13 +153,21 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             ticket = row.ticket
             if body.text is not None:
                 is_new = answer_ticket(
-                    connection, settings, ticket, body.text, clock, key, files, body.copies_to
+                    connection,
+                    settings,
+                    ticket,
+                    body.text,
+                    clock,
+                    key,
+                    files,
+                    body.copies_to,
+                    is_personal=body.personal,
                 )
             else:
                 is_new = ticket_commands.record_response(connection, ticket, body.at, clock, key)
             if body.keep_open and (is_new or body.text is None or key is None):  # not for a late retry
                 record_event(connection, events.TicketReopened(row.account, ticket, clock()), clock)
-                note_customer_message(connection, ticket)
+                update_ticket(connection, ticket, waiting_for_customer=False)
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/participants")
@@ -234,6 +243,15 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             if is_new := ticket_commands.assign_ticket(connection, ticket, body.assignee, clock):
                 hand_over(connection, settings, ticket, clock)
             return answer(connection, ticket, response, is_new)
+
+    @routes.post("/{ticket}/reminder")
+    def remind(ticket: TicketId, body: bodies.SetReminder) -> Ticket:
+        """Take the ticket off the work list until a time. It returns earlier if the customer writes, or if
+        one of its deadlines is at risk."""
+        with write_transaction(engine) as connection:
+            _refuse_moved(ticket, lock_current_ticket(connection, ticket).ticket)
+            set_reminder(connection, ticket, body.at, clock)
+            return read_ticket(connection, ticket, clock())
 
     @routes.post("/{ticket}/notes", status_code=201)
     def note(

@@ -9,10 +9,12 @@ from sqlalchemy import Engine
 
 from garant.client.author import current_author
 from garant.client.support.outbox import ListedEmail
-from garant.client.support.tickets import TicketCounts
+from garant.client.support.tickets import Ticket, TicketCounts
 from garant.client.support.worklist import OpenTickets, TicketGroup, Worklist
+from garant.errors import NotFound
 from services.support.tickets.find_tickets import count_tickets
 from services.support.tickets.worklist import (
+    find_next_ticket,
     read_open_tickets,
     read_ticket_groups,
     read_undelivered,
@@ -42,6 +44,15 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
         """The same tickets in the groups `late`, `urgent`, `mine` and `others`, the first ones of each."""
         with read_transaction(engine) as connection:
             return read_ticket_groups(connection, clock(), current_author(), limit)
+
+    @routes.get("/worklist/next-ticket")
+    def next_ticket(after: str = "") -> Ticket:
+        """The most pressing ticket other than `after` that needs a reply, and that no colleague is assigned
+        to or is looking at. The answer is 404 if there is none."""
+        with read_transaction(engine) as connection:
+            if ticket := find_next_ticket(connection, clock(), current_author(), after):
+                return ticket
+        raise NotFound("no ticket needs a reply from you")
 
     @routes.get("/worklist/emails")
     def undelivered_emails() -> list[ListedEmail]:

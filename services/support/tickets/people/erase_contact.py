@@ -26,6 +26,7 @@ from services.support.contacts.tagged_addresses import has_any_tag
 from services.support.email.reading.received_emails import get_message, lock_inbox
 from services.support.email.sending.outbox import erase_recipient, erase_statements
 from services.support.email.sending.packed_emails import read_emails
+from services.support.email.sending.redact_emails import remove_addresses, remove_quotes
 from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import (
     ERASED,
@@ -120,7 +121,8 @@ def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
 def erase_message(engine: Engine, message: int) -> bool:
     """Erase what one email says, whoever wrote it; returns whether all of it is gone from the disk."""
     with write_transaction(engine) as connection:
-        ticket = get_message(connection, message).ticket
+        if (ticket := get_message(connection, message).ticket) is not None:
+            lock_name(connection, ticket)  # or a reply could quote the email at this moment
         _empty_messages(connection, [message])
         if ticket is not None:
             index_ticket(connection, ticket)
@@ -234,8 +236,12 @@ def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
 
 
 def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
-    """Empty the emails; returns how many still held anything."""
-    c = messages.c
+    """Empty the emails, and remove their quotes from our replies; returns how many still held anything."""
+    c, numbers = messages.c, set(numbers)
+    # The mailbox may have given us a copy of such a reply.
+    our_copies = select(c.message).where(c.state == "sent-by-us")
+    quoting = remove_quotes(connection, numbers)
+    numbers.update(row.message for row in select_in(connection, our_copies, c.message_id, quoting))
     columns = (c.message_id, c.sender, c.sender_name, c.subject, c.text)
     is_empty = and_(c.reason == ERASED, *(column.is_(None) for column in columns))
     emptied = dict.fromkeys(columns) | {c.reason: ERASED}
@@ -281,8 +287,11 @@ def _empty_sent_emails(
     threads: Iterable[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails."""
+    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails.
+    Replies in other people's tickets stay, without the person in To or Cc."""
     c = outgoing_emails.c
+    written_in = select(c.ticket).where(func.lower(c.recipient).in_(its_addresses), c.ticket.is_not(None))
+    remove_addresses(connection, set(connection.scalars(written_in)).difference(threads), its_addresses)
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
     # filed under the contact who asked.
@@ -338,7 +347,7 @@ def _messages_naming(
 
 
 def _count_kept(engine: Engine, its_addresses: list[str]) -> dict[str, int]:
-    """The rows that still name the person, by table. Replies to other people may have the person in copy."""
+    """The rows that still name the person, by table. Replies to other people may mention the person."""
     kept = count_mentions(engine, set(metadata.sorted_tables) - {messages, ticket_words}, its_addresses)
     pattern, c = re.compile(address_pattern(its_addresses).encode()), outgoing_emails.c
     with read_transaction(engine) as connection:

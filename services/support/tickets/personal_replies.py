@@ -1,0 +1,62 @@
+"""The text of a reply that a person writes in the console: it has their signature, and quotes what it
+answers."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Connection, Row, select
+
+from garant.client.author import current_author
+from services.support.email.reading.received_emails import get_message
+from services.support.email.sending.outbox import with_text
+from services.support.email.sending.packed_emails import read_emails
+from services.support.email.writing.render_email import Quote, RenderedEmail, render_personal_reply
+from services.support.email.writing.translations import format_instant
+from services.support.settings import SupportSettings
+from services.support.subscriptions.accepted_terms import local_zone
+from services.support.tables import messages, outgoing_emails, staff_signatures
+from services.support.tickets.people.thread_emails import read_thread_emails
+from shared.locales.locale import Language
+from shared.user_input.quoted_history import read_new_text
+
+_MAX_QUOTE_LENGTH = 10_000
+
+
+def read_signature(connection: Connection, person: str | None) -> str:
+    """The signature of a member of staff; empty if they have written none."""
+    return connection.scalar(select(staff_signatures.c.text).filter_by(person=person)) or ""
+
+
+def write_personal_reply(
+    connection: Connection,
+    settings: SupportSettings,
+    ticket: str,
+    text: str,
+    language: Language,
+    recipients: set[str],
+) -> tuple[RenderedEmail, int | None]:
+    """Returns the current author's reply to these addresses (in lower case), and the number of the email that
+    it quotes. That is the customer's newest email, but only if every recipient wrote or received it."""
+    signed = "\n\n".join(filter(None, (text.strip("\n"), read_signature(connection, current_author()))))
+    emails = read_thread_emails(connection, settings, ticket)
+    answered = next((one for one in reversed(emails) if not (one.is_note or one.is_by_staff)), None)
+    quote, number = None, None
+    if answered is not None and recipients <= {answered.sender, *answered.recipients}:
+        row = get_message(connection, answered.message)
+        if new_text := _read_new_text(connection, row):
+            time = format_instant(row.received_at, local_zone(connection, settings), language)
+            quote, number = Quote(row.sender_name or row.sender, time, new_text), row.message
+    return render_personal_reply(signed, language, ticket, settings.sender_name, quote), number
+
+
+def _read_new_text(connection: Connection, email: Row[Any]) -> str:
+    """What a received email adds to its ticket, cut where it is very long."""
+    m, c = messages.c, outgoing_emails.c
+    received = select(m.text).where(m.ticket == email.ticket, m.message < email.message, m.text.is_not(None))
+    sent = read_emails(
+        connection, c.ticket == email.ticket, c.purpose != "copy", c.created_at <= email.ingested_at
+    )
+    earlier = [*connection.scalars(received), *(with_text(one).text or "" for one in sent)]
+    text = read_new_text(email.text or "", earlier).strip()
+    return text[:_MAX_QUOTE_LENGTH] + (" […]" if text[_MAX_QUOTE_LENGTH:] else "")
