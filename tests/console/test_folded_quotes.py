@@ -82,7 +82,6 @@ def test_a_later_reply_that_quotes_an_email_folds_nothing_in_it():
     assert read_texts(["It stops.", FORWARD], [f"Thanks.\n\n--\nSupport\n\n{FORWARD}"])[1] == (FORWARD, "")
 
 
-def test_a_first_email_folds_the_old_thread_that_it_replies_to_but_no_log_or_forward():
-    assert read_texts([FORWARD]) == [tuple(FORWARD.split("\n\n"))]
-    for text in ("The log says:\n> disk full", f"See below.\n\n{HEADING}\n\n> {NOTE}"):
+def test_a_first_email_folds_nothing_because_the_ticket_lacks_what_it_quotes():
+    for text in (FORWARD, "The log says:\n> disk full", f"See below.\n\n{HEADING}\n\n> {NOTE}"):
         assert read_texts([text]) == [(text, "")]

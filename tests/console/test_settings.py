@@ -167,6 +167,25 @@ def test_announcements_are_written_in_the_vendors_languages(console):
     assert 'value="it" checked' in console.get("/status-page/incidents/new").text
 
 
+def test_reply_templates_are_offered_in_the_vendors_languages(console):
+    def languages():
+        return set(
+            re.findall(r'data-insert="field-text" [^>]* lang="(\w+)"', console.get(f"/tickets/{ticket}").text)
+        )
+
+    texts = {language: {"title": language, "text": "Hello"} for language in LANGUAGES}
+    SUPPORT.request("PUT", "/reply-templates/hello", {"texts": texts})
+    SUPPORT.request(
+        "PUT", "/contacts/C-1", {"account": "A-1", "addresses": ["anna@demo.example"], "language": "de"}
+    )
+    ticket = SUPPORT.post("/tickets", {"account": "A-1", "contact": "C-1", "severity": "serious"})["ticket"]
+    post(console, language="it", **{"offer-it": "on", "offer-fr": "on"})
+    sign_in(console, "anna")
+    assert languages() == {"fr", "it"}
+    form = console.get("/tickets/templates/hello").text
+    assert sorted(re.findall(r'<section class="card" hidden lang="(\w\w)', form)) == ["de", "en"]
+
+
 def test_a_chat_shows_the_alerts_that_were_picked_for_it_even_if_unused(console, nowhere, monkeypatch):
     post(console, "/chats", url=f"{nowhere}/hush", ticket="on")
     monkeypatch.setattr("services.console.lookups.features.KnownFeatures.read", lambda *_: ["uptime"])

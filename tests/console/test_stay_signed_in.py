@@ -65,6 +65,7 @@ ROUTINE = """
 /tickets/quarantine/{message}/accept
 /tickets/quarantine/{message}/discard
 /tickets/quarantine/{message}/join
+/tickets/signature
 /tickets/templates/{template}
 /tickets/templates/{template}/delete
 /tickets/{ticket}/account
@@ -73,9 +74,9 @@ ROUTINE = """
 /tickets/{ticket}/merge
 /tickets/{ticket}/notes
 /tickets/{ticket}/presence
+/tickets/{ticket}/reminder
 /tickets/{ticket}/reply
 /tickets/{ticket}/response
-/tickets/{ticket}/sender
 /tickets/{ticket}/severity
 /tickets/{ticket}/work
 /tickets/{ticket}/work/{entry}
@@ -219,6 +220,15 @@ def test_after_twelve_hours_only_the_routine_forms_are_accepted(app, eve, clock)
     assert sorted(path for path, status in answers.items() if status != 401) == ROUTINE.split()
     assert set(answers.values()) == {401, 403}
     assert {*paths} - {*answers} == {"/language", "/sign-in", "/sign-in/link", "/sign-out"}
+
+
+def test_after_twelve_hours_assigning_a_ticket_adds_no_contact_or_domain(app, eve, clock):
+    browser = sign_in(open_browser(app), eve)
+    clock.now += 12 * HOUR
+    fields = {"form": form_token(browser.get("/tickets/new").text), "suggested": "A-1"}
+    for box in ("add_contact", "add_domain"):
+        refusal = browser.post("/tickets/T-000001/account", data={**fields, box: "demo.example"})
+        assert refusal.headers["location"].startswith("/sign-in?")
 
 
 def test_pages_warn_of_the_new_sign_in_only_where_a_form_needs_it(app, eve, status, clock):

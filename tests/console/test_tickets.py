@@ -83,6 +83,16 @@ def record_forms(page: Page) -> list[str]:
     return sent
 
 
+def return_after_reply(page: Page) -> None:
+    """Waits until a reply is sent, and follows the link back if another ticket has opened."""
+    notice = page.get_by_role("status").filter(has_text="Your reply is being sent")
+    expect(notice).to_be_visible()
+    for link in notice.get_by_role("link").all():
+        address = link.get_attribute("href")
+        link.click()
+        page.wait_for_url(f"**{address}")
+
+
 def lose_answer(route: Route) -> None:
     """The console does what it is asked, but what comes back is that a service is away."""
     route.fetch(max_redirects=0)
@@ -93,7 +103,7 @@ def test_a_ticket_is_answered_by_mouse(page: Page, installation: dict[str, str])
     subject, sent = write_email(), record_forms(page)
     page.get_by_role("link", name=subject).click()
     expect(page.get_by_text(TEXT)).to_be_visible()
-    expect(page.get_by_text("Which page?")).to_be_hidden()
+    expect(page.get_by_text("Which page?")).to_be_visible()  # the ticket does not have the quoted email
     assert find_accessibility_problems(page) == []
 
     expect(page.get_by_label("Cc ugo@demo.example")).to_be_checked()
@@ -101,7 +111,7 @@ def test_a_ticket_is_answered_by_mouse(page: Page, installation: dict[str, str])
     page.get_by_role("button", name="Template", exact=True).click()
     page.get_by_role("button", name="We are looking into it").click()
     page.get_by_role("button", name="Send", exact=True).dblclick()
-    expect(page.get_by_text("Your reply is being sent")).to_be_visible()
+    return_after_reply(page)
     expect(page.get_by_label("Reply to Anna Keller")).to_have_value("")
     expect(page.get_by_label("Cc ugo@demo.example")).not_to_be_checked()
     page.get_by_role("button", name="Unclassified").click()
@@ -162,6 +172,7 @@ def test_a_ticket_is_handled_by_keyboard(page: Page) -> None:
     keys.down("Enter")  # held too long
     keys.up("Enter")
     keys.up("Control")
+    return_after_reply(page)
     keys.press("Escape")
     keys.press("w")
     keys.type("5")
@@ -227,7 +238,7 @@ def test_an_answer_carries_files_that_were_chosen_dropped_and_pasted(
     expect(files).to_have_count(2)
     text.fill("Here is the manual.")
     form.get_by_role("button", name="Send", exact=True).click()
-    expect(page.get_by_text("Your reply is being sent")).to_be_visible()
+    return_after_reply(page)
     expect(files).to_have_count(0)
     sent = page.get_by_role("article").filter(has_text="Here is the manual.")
     link = sent.get_by_role("link", name="März.pdf").get_attribute("href")
@@ -362,6 +373,7 @@ def test_two_tickets_about_the_same_matter_become_one(page: Page) -> None:
     expect(page.get_by_role("alert")).to_have_text(f"Ticket {third} was merged into this one.")
     expect(page.get_by_label("Reply to")).to_have_value("Try again, please.")
     page.get_by_role("button", name="Send", exact=True).click()
+    return_after_reply(page)
     expect(page.get_by_role("article").filter(has_text="Try again, please.")).to_be_visible()
     assert read_ticket(first)["responded_at"]
 

@@ -17,6 +17,7 @@ from garant.client.support.inbox import (
     RELEASE_EMAIL,
     MessageWithText,
 )
+from garant.client.support.tickets import LIST_TICKETS
 from services.console.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, SEVERITIES, read_customer
@@ -55,6 +56,7 @@ def show_email(request: StaffRequest, message: int) -> Response:
         claimed=next(iter(senders), None),
         why=_explain(request, email.reason),
         pictures=PICTURES,
+        open_tickets=request.support.call(LIST_TICKETS, status="open"),
         severities=request.severity_choices(),
     )
 

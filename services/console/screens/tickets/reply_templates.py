@@ -1,4 +1,4 @@
-"""Reply templates: what staff often answer, in each language."""
+"""Prepared texts for replies: the templates in each language, and the person's own signature."""
 
 from __future__ import annotations
 
@@ -7,9 +7,11 @@ from hashlib import sha256
 from fastapi.responses import Response
 
 from garant.client.support.staff import DELETE_REPLY_TEMPLATE, LIST_REPLY_TEMPLATES, PUT_REPLY_TEMPLATE
+from garant.client.support.tickets import GET_SIGNATURE, PUT_SIGNATURE
 from services.console.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
+from services.console.staff.task import call_if_offered
 from shared.locales.locale import LANGUAGES
 
 _ADDRESS = "/tickets/templates"
@@ -17,8 +19,22 @@ _ADDRESS = "/tickets/templates"
 
 @SCREEN.get("/templates")
 def list_templates(request: StaffRequest) -> Response:
-    """Every template, by its title in the person's own language."""
-    return request.render("templates.html", templates=request.support.call(LIST_REPLY_TEMPLATES))
+    """Every template, by its title in the person's own language, and the person's signature."""
+    signature = call_if_offered(request.support, GET_SIGNATURE, request.person.id)
+    return request.render(
+        "templates.html", templates=request.support.call(LIST_REPLY_TEMPLATES), signature=signature
+    )
+
+
+@SCREEN.post("/signature", Role.SUPPORT)
+def save_signature(request: StaffRequest) -> Response:
+    """Saves what stands below the person's replies; an empty field removes it."""
+    text = request.form.text("signature", 1_000, required=False)
+    if not request.form.errors:
+        with request.form.sending():
+            request.support.call(PUT_SIGNATURE, request.person.id, body={"text": text})
+            return request.redirect(_ADDRESS, request.locale.text("template_saved"))
+    return list_templates(request)
 
 
 @SCREEN.get("/templates/{template}")

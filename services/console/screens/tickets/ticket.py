@@ -2,27 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import suppress
+from datetime import timedelta
 from typing import Any, Literal
 
 from fastapi.responses import Response
+from markupsafe import Markup
 
 from garant.client import RequestRefused, quote_path
 from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
+from garant.client.billing.subscriptions import GET_SUBSCRIPTION, SubscriptionResponse
 from garant.client.status.account_month import GET_TICKET_CHANGES
 from garant.client.support.contacts import ADD_DOMAIN, NO_CUSTOMER
-from garant.client.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
+from garant.client.support.staff import LIST_STAFF
 from garant.client.support.tickets import (
     ADD_NOTE,
     ADD_SENDER_AS_CONTACT,
     ASSIGN_TICKET,
     CHANGE_SEVERITY,
     CHANGE_STATUS,
-    CHOOSE_PARTICIPANT,
     CLASSIFY_TICKET,
     CORRECT_WORK,
     GET_LIMITS,
+    GET_SIGNATURE,
     GET_TICKET,
     GET_TICKET_SENDER,
     LIST_TICKETS,
@@ -31,13 +33,17 @@ from garant.client.support.tickets import (
     REASSIGN_TICKET,
     REPORT_VIEWER,
     RESPOND,
+    SET_REMINDER,
     Ticket,
-    TicketDetails,
     TicketSender,
 )
+from garant.client.support.worklist import GET_NEXT_TICKET
+from garant.client.tokens import TokenMissing
 from garant.time import HOUR, MINUTE, Instant, format_instant
-from services.console.pages.forms import name_choices
+from services.console.access.errors import SignInNeeded
+from services.console.pages.forms import is_id, name_choices
 from services.console.people import LOCAL_PEOPLE, Role
+from services.console.screens.tickets import reply_form
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, read_customer, read_past_moment
 from services.console.screens.tickets.timeline import read_timeline
@@ -46,7 +52,7 @@ from services.console.staff.task import call_if_offered
 from shared.calendar import day_start, local_date
 
 _MINUTES_MOST = 1_440
-_MERGEABLE_MOST = 10
+_MAX_OTHER_TICKETS = 10
 _EVENTS = {
     "response": "FirstResponseSent",
     "close": "TicketClosed",
@@ -59,8 +65,9 @@ _EVENTS = {
 
 
 @SCREEN.get("/{ticket}")
-def show(request: StaffRequest, ticket: str) -> Response:
-    """The ticket with its emails, and all that staff can do."""
+def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
+    """The ticket with its emails, and all that staff can do. `answered` is the ticket that the person has
+    just replied to, if this one was opened as the next."""
     details = request.support.call(GET_TICKET, ticket)
     if (moved_to := details.moved_to) is not None:
         if request.form.errors:
@@ -69,27 +76,66 @@ def show(request: StaffRequest, ticket: str) -> Response:
     changes = request.start(
         lambda: call_if_offered(request.status, GET_TICKET_CHANGES, details.account, ticket=ticket)
     )
-    return request.render(
+    subscription = request.start(lambda: _find_subscription(request, details))
+    others = request.start(lambda: _list_other_tickets(request, details))
+    response = request.render(
         "ticket.html",
         ticket=details,
         address=_address(ticket),
         timeline=read_timeline(details),
         pictures=PICTURES,
-        templates=list(_fill_templates(details, request.support.call(LIST_REPLY_TEMPLATES))),
+        templates=reply_form.fill_templates(request, details),
+        signature=call_if_offered(request.support, GET_SIGNATURE, request.person.id),
         limits=request.support.call(GET_LIMITS),
-        replies=_count_replies(details),
-        copies_chosen=_read_copies(request) if "replies" in request.form.values else None,
+        replies=len(reply_form.list_replies(details)),
+        received=len(reply_form.list_customer_emails(details)),
+        copies_chosen=reply_form.list_ticked_copies(request, details),
         viewers=details.viewers,
         severities=request.severity_choices(),
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
         today=request.today,
+        tomorrow=request.today + timedelta(days=1),
+        remind_on=details.remind_at and local_date(details.remind_at, request.zone),
         sender=_read_sender(request, details),
-        mergeable=_list_mergeable(request, details),
         worked=sum(entry.minutes for entry in details.work),
         credit=_find_late_credit(request, details),
         changes=(changes() or {}).get(ticket),
+        subscription=subscription(),
+        other_tickets=others() or [],
+        **_link_back(request, answered),
     )
+    if answered and request.request.method == "GET":
+        # No text or file of the answered ticket may stay in a form, and drafts are kept by the plain address.
+        response.headers.update({"HX-Reswap": "outerHTML show:window:top", "HX-Push-Url": _address(ticket)})
+    return response
+
+
+def _link_back(request: RequestContext, answered: str) -> dict[str, Any]:
+    """The notice on the ticket that opens after a reply. It links to the ticket that was `answered`."""
+    if not is_id(answered):
+        return {}
+    link = Markup('<a href="{}">{}</a>').format(_address(answered), answered)
+    text = request.locale.markup("reply_sent_next", ticket=link)
+    # With the focus here and not in the reply's field, the shortcuts work at once.
+    return {"notice": Markup('<span tabindex="-1" autofocus>{}</span>').format(text)}
+
+
+def _find_subscription(request: RequestContext, ticket: Ticket) -> SubscriptionResponse | None:
+    """The ticket's subscription, with its plan and deployment. Staff can answer without billing, too."""
+    if ticket.subscription is not None:
+        with suppress(RequestRefused, TokenMissing):
+            return request.billing.call(GET_SUBSCRIPTION, ticket.subscription)
+    return None
+
+
+def _list_other_tickets(request: RequestContext, ticket: Ticket) -> list[Ticket]:
+    """The customer's newest other tickets; none where the customer is not known."""
+    if ticket.account == NO_CUSTOMER:
+        return []
+    newest = request.support.call(LIST_TICKETS, account=ticket.account, limit=_MAX_OTHER_TICKETS + 1)
+    others = [one for one in newest if one.ticket != ticket.ticket and one.status != "withdrawn"]
+    return others[:_MAX_OTHER_TICKETS]
 
 
 def _read_sender(request: RequestContext, ticket: Ticket) -> TicketSender | None:
@@ -122,23 +168,52 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
 def reply(request: StaffRequest, ticket: str) -> Response:
     """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open. A new
-    severity is recorded after the response, which is thus judged by the deadline that the customer had."""
-    text = request.form.text("text", 100_000)
+    severity is recorded after the response, which is thus judged by the deadline that the customer had.
+    Then the next ticket that needs a reply opens."""
+    text, copies_to = request.form.text("text", 100_000), reply_form.read_copies(request)
     severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
-    if not request.form.errors and not _has_changed_meanwhile(request, ticket):
+    details = request.support.call(GET_TICKET, ticket)
+    if not request.form.errors and not reply_form.has_changed_meanwhile(request, details):
         with request.form.sending():
-            copies_to = _read_copies(request)
-            answer = {"text": text, "attachments": request.read_files("files"), "copies_to": copies_to}
-            keep = {"keep_open": True} if request.form.values.get("then") == "keep" else {}
-            request.support.call(RESPOND, ticket, body=answer | keep, key=request.form.key)
-            _remember_copies(request, ticket, copies_to)
+            answer: dict[str, Any] = {
+                "text": text,
+                "attachments": request.read_files("files"),
+                "copies_to": copies_to,
+            }
+            if request.form.values.get("then") == "keep":
+                answer["keep_open"] = True
+            if _is_current_support(details):
+                answer["personal"] = True
+            request.support.call(RESPOND, ticket, body=answer, key=request.form.key)
+            reply_form.remember_copies(request, ticket, copies_to)
             if severity:
                 request.support.call(CHANGE_SEVERITY, ticket, body={"severity": severity})
             if request.form.values.get("then") == "close":
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
             request.announce("tickets", ticket)
+            if following := call_if_offered(request.support, GET_NEXT_TICKET, after=ticket):
+                return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
             return request.redirect(_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)
+
+
+def _is_current_support(ticket: Ticket) -> bool:
+    """Whether the support service knows personal replies. During an upgrade it may still be an older one."""
+    return "remind_at" in dict(ticket)
+
+
+@SCREEN.post("/{ticket}/reminder", Role.SUPPORT)
+def set_reminder(request: StaffRequest, ticket: str) -> Response:
+    """Hides the ticket until the start of a day, or brings it back now."""
+    day = None if "cancel" in request.form.values else request.form.day("remind_on")
+    if day is not None and day <= request.today:
+        request.form.refuse("remind_on", "remind_in_the_past")
+    elif day is not None and reply_form.has_customer_written(
+        request, request.support.call(GET_TICKET, ticket)
+    ):
+        request.form.refuse("remind_on", "remind_written_meanwhile")
+    at = day and format_instant(day_start(day, request.zone))
+    return _act(request, ticket, SET_REMINDER.path_to(ticket), {"at": at})
 
 
 @SCREEN.post("/{ticket}/severity", Role.SUPPORT)
@@ -186,6 +261,8 @@ def assign(request: StaffRequest, ticket: str) -> Response:
 def move_to_account(request: StaffRequest, ticket: str) -> Response:
     """Gives the ticket to the customer that it belongs to; there it has another number. The customer was
     typed or suggested, and can get the sender as a contact, or the sender's domain."""
+    if request.is_restricted and request.form.values.keys() & {"add_contact", "add_domain"}:
+        raise SignInNeeded  # a contact can read invoices, long after the session has ended
     if account := request.form.values.get("suggested") or read_customer(request):
         with request.form.sending():
             moved = request.support.call(REASSIGN_TICKET, ticket, body={"account": account})
@@ -196,7 +273,7 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
     return show(request, ticket)
 
 
-@SCREEN.post("/{ticket}/sender", Role.SUPPORT)
+@SCREEN.post("/{ticket}/sender", Role.SUPPORT, is_routine=False)
 def add_sender(request: StaffRequest, ticket: str) -> Response:
     """Adds the sender as a contact, or the sender's domain, to the customer that the ticket has already."""
     with request.form.sending():
@@ -255,7 +332,7 @@ def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
 
 @SCREEN.post("/{ticket}/work/{entry}", Role.SUPPORT)
 def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
-    """Replaces minutes and day of an entry; 0 minutes take it back."""
+    """Replaces minutes, day and description of an entry; 0 minutes take it back."""
     work = {"entry": entry, **_read_work(request, least=0)}
     response = _act(request, ticket, CORRECT_WORK.path_to(ticket), work, "work_corrected")
     return show_work(request, ticket, entry) if request.form.errors else response
@@ -297,47 +374,6 @@ def _explain_no_change(request: RequestContext, ticket: str, action: str) -> str
     return request.locale.text("done_already", **who)
 
 
-def _has_changed_meanwhile(request: RequestContext, ticket: str) -> bool:
-    """Whether a colleague has answered since the person opened the page, or moved the ticket. The text then
-    stays, to be read again beside what else is there."""
-    details = request.support.call(GET_TICKET, ticket)
-    if details.moved_to is not None:
-        request.form.refuse("text", "merged", ticket=ticket)
-        return True
-    replies = [email for email in details.emails if email.purpose == "reply"]
-    seen = request.form.values.get("replies", "")
-    if not seen.isdecimal() or len(replies) <= int(seen) or replies[-1].author == request.person.id:
-        return False
-    who = request.who_and_when(replies[-1].author, replies[-1].created_at)
-    request.form.refuse("text", "answered_meanwhile", **who)
-    return True
-
-
-def _read_copies(request: RequestContext) -> list[str]:
-    return [value for name, value in request.form.values.items() if name.startswith("copy-")]
-
-
-def _remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) -> None:
-    """Keeps for later replies which boxes were ticked or cleared. Those who came in while the page was open
-    had no box."""
-    values, details = request.form.values, request.support.call(GET_TICKET, ticket)
-    before = {value for name, value in values.items() if name.startswith("ticked-")}
-    for address in before.symmetric_difference(copies_to).intersection(details.others):
-        if "copies_to" in dict(details):  # an older support service keeps no choices
-            choice = {"address": address, "gets_replies": address in copies_to}
-            request.support.call(CHOOSE_PARTICIPANT, ticket, body=choice)
-
-
-def _list_mergeable(request: RequestContext, details: TicketDetails) -> list[Ticket]:
-    """The customer's newest other tickets; none where the customer is not known."""
-    is_mergeable = details.status != "withdrawn" and details.account != NO_CUSTOMER
-    if not is_mergeable or not request.person.has(Role.SUPPORT):
-        return []
-    newest = request.support.call(LIST_TICKETS, account=details.account, limit=_MERGEABLE_MOST + 1)
-    others = [one for one in newest if one.ticket != details.ticket and one.status != "withdrawn"]
-    return others[:_MERGEABLE_MOST]
-
-
 def _list_people(request: RequestContext) -> list[tuple[str, str]]:
     """Who may take care of a ticket: oneself first, then nobody, then colleagues who can answer."""
     me = request.person.id
@@ -352,36 +388,18 @@ def _list_people(request: RequestContext) -> list[tuple[str, str]]:
     ]
 
 
-def _count_replies(details: TicketDetails) -> int:
-    return sum(email.purpose == "reply" for email in details.emails)
-
-
-def _fill_templates(details: TicketDetails, templates: list[ReplyTemplate]) -> Iterator[tuple[str, str, str]]:
-    """Language, title and text of each template, those in the customer's language first."""
-    name = details.recipient.name if details.recipient else ""
-    filled = [
-        (language, text.title, _fill(text.text, name, details.ticket))
-        for template in templates
-        for language, text in template.texts.items()
-    ]
-    yield from sorted(filled, key=lambda one: (one[0] != details.language, one[0], one[1]))
-
-
-def _fill(text: str, name: str, ticket: str) -> str:
-    """The text with the name in it; without one "Hello {name}" becomes "Hello"."""
-    text = text if name else text.replace(" {name}", "")
-    return text.replace("{name}", name).replace("{ticket}", ticket)
-
-
 def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
-    """The minutes that were typed, at least `least`, and when they were worked: now, or at noon of an earlier
-    day."""
+    """The minutes that were typed, at least `least`, their description, and when they were worked: now, or at
+    noon of an earlier day."""
     minutes, day = _read_minutes(request, least), request.form.day("day")
     if day is not None and day > request.today:
         request.form.refuse("day", "in_the_future")
     is_earlier = day is not None and day != request.today
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
-    return {"minutes": minutes, "at": format_instant(Instant(at))}
+    work = {"minutes": minutes, "at": format_instant(Instant(at))}
+    description = request.form.line("description", 300, required=False)
+    # An older support service refuses the field, so it is sent only where there is or was a description.
+    return work | ({"description": description} if description or "described" in request.form.values else {})
 
 
 def _read_minutes(request: RequestContext, least: int) -> int | None:

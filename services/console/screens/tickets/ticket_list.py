@@ -27,6 +27,7 @@ VIEWS: dict[str, dict[str, Any]] = {
     "unassigned": {"status": "open", "assigned": False},
     "overdue": {"overdue": True},
     "waiting_for_customer": {"waiting_for_customer": True},
+    "set_aside": {"set_aside": True},
     "closed": {"status": "closed"},
     "all": {"moved": False},
 }
@@ -50,6 +51,8 @@ def show(
     query: dict[str, Any] = {**VIEWS[view], **filters, "limit": _SHOWN_MOST + 1}
     if view == "mine":
         query["assignee"] = request.person.id
+    if view in ("open", "mine", "unassigned") and not filters:  # a search also finds what is set aside
+        query["set_aside"] = False
     if before:
         query["before"] = before
     listed = request.start(lambda: request.support.call(LIST_TICKETS, **query))
@@ -87,6 +90,7 @@ def _count_tickets(request: RequestContext) -> dict[str, int]:
         "unassigned": counts.unassigned,
         "overdue": counts.overdue,
         "waiting_for_customer": counts.waiting_for_customer,
+        "set_aside": counts.set_aside,
         "quarantined": counts.quarantined,
     }
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
@@ -26,8 +25,6 @@ _CHANGES = {
 }
 """The events that the timeline shows, each with the field that it changes."""
 _HIDDEN = ("repeat", "quarantined", "discarded")
-_OLDER_THREAD = re.compile(r"(?:[^>\n].*+\n){0,2}[^>\n].*:\s++(?:>.*+\n*+)++")
-"""A line such as "On Monday Anna wrote:", and below it only lines that begin with ">"."""
 
 
 EntryKind = Literal["received", "sent", "automatic", "staff", "note", "change"]
@@ -81,9 +78,6 @@ def _received(ticket: TicketDetails) -> Iterator[Entry]:
         passages = history.fold(text)
         if kind == "automatic":
             passages = [Passage(text, False)]
-        elif email is ticket.messages[0] and "\n>" in text:  # people often ask by replying to an old email
-            own = QuotedHistory([text]).fold(text)
-            passages = own if len(own) == 2 and _OLDER_THREAD.fullmatch(own[1].text) else passages
         yield Entry(
             kind,
             email.received_at,

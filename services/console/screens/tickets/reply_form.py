@@ -1,0 +1,102 @@
+"""The form for a reply on a ticket's page: who gets a copy, its templates, and what stops it from being
+sent."""
+
+from __future__ import annotations
+
+from garant.client.support.inbox import MessageWithFiles
+from garant.client.support.outbox import EmailWithText
+from garant.client.support.staff import LIST_REPLY_TEMPLATES
+from garant.client.support.tickets import CHOOSE_PARTICIPANT, GET_TICKET, TicketDetails
+from services.console.staff.request import RequestContext
+
+_MAX_COPIES = 50
+
+
+def list_replies(details: TicketDetails) -> list[EmailWithText]:
+    """Our replies, without their copies."""
+    return [email for email in details.emails if email.purpose == "reply"]
+
+
+def list_customer_emails(details: TicketDetails) -> list[MessageWithFiles]:
+    """The emails from the customer's side, without automatic replies."""
+    return [
+        one for one in details.messages if one.state in ("opened", "joined", "released") and not one.is_note
+    ]
+
+
+def has_changed_meanwhile(request: RequestContext, details: TicketDetails) -> bool:
+    """Whether the customer or a colleague has written since the person began to type, or the ticket was
+    moved. The form is then refused and keeps its text, to be read again beside what is new."""
+    replies, received = list_replies(details), list_customer_emails(details)
+    if details.moved_to is not None:
+        request.form.refuse("text", "merged", ticket=details.ticket)
+    elif _exceeds_seen(request, "replies", len(replies)) and replies[-1].author != request.person.id:
+        who = request.who_and_when(replies[-1].author, replies[-1].created_at)
+        request.form.refuse("text", "answered_meanwhile", **who)
+    elif has_customer_written(request, details):
+        request.form.refuse(
+            "text", "written_meanwhile", name=received[-1].sender_name or received[-1].sender or "?"
+        )
+    return "text" in request.form.errors
+
+
+def has_customer_written(request: RequestContext, details: TicketDetails) -> bool:
+    """Whether the ticket has more emails from the customer than when the form was shown."""
+    return _exceeds_seen(request, "received", len(list_customer_emails(details)))
+
+
+def _exceeds_seen(request: RequestContext, field: str, count: int) -> bool:
+    seen = request.form.values.get(field, "")
+    return seen.isdecimal() and count > int(seen)
+
+
+def read_copies(request: RequestContext) -> list[str]:
+    """The addresses that were ticked or typed to get a copy, in lower case."""
+    typed = [one.address.lower() for one in request.form.addresses("more_copies", required=False) or ()]
+    copies = list(dict.fromkeys([*_read_boxes(request, "copy-"), *typed]))
+    if len(copies) > _MAX_COPIES:
+        request.form.refuse("more_copies", "too_many_copies", most=_MAX_COPIES)
+    return copies
+
+
+def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[str]:
+    """The addresses whose boxes are ticked. A refused form keeps the person's choices, and gets those whom a
+    new email has brought in."""
+    return (
+        set(details.copies_to)
+        .difference(_read_boxes(request, "ticked-"))
+        .union(_read_boxes(request, "copy-"))
+    )
+
+
+def remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) -> None:
+    """Keeps for later replies who was added or left out. Those who came in while the page was open had no
+    box."""
+    changed = set(_read_boxes(request, "ticked-")).symmetric_difference(copies_to)
+    # An older support service keeps no choices.
+    if changed and "copies_to" in dict(details := request.support.call(GET_TICKET, ticket)):
+        for address in changed.intersection(details.others):
+            choice = {"address": address, "gets_replies": address in copies_to}
+            request.support.call(CHOOSE_PARTICIPANT, ticket, body=choice)
+
+
+def _read_boxes(request: RequestContext, prefix: str) -> list[str]:
+    return [value for name, value in request.form.values.items() if name.startswith(prefix)]
+
+
+def fill_templates(request: RequestContext, details: TicketDetails) -> list[tuple[str, str, str]]:
+    """Language, title and text of each template in the vendor's languages, the customer's language first."""
+    name = details.recipient.name if details.recipient else ""
+    filled = [
+        (language, text.title, _fill(text.text, name, details.ticket))
+        for template in request.support.call(LIST_REPLY_TEMPLATES)
+        for language, text in template.texts.items()
+        if language in request.languages
+    ]
+    return sorted(filled, key=lambda one: (one[0] != details.language, one[0], one[1]))
+
+
+def _fill(text: str, name: str, ticket: str) -> str:
+    """The text with the name in it; without one "Hello {name}" becomes "Hello"."""
+    text = text if name else text.replace(" {name}", "")
+    return text.replace("{name}", name).replace("{ticket}", ticket)
