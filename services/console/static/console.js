@@ -209,13 +209,13 @@ function showProgress({ detail: { elt, xhr } }) {
   });
 }
 
-/* What is open or being typed stays as it is when the page around it changes, and so does what a form has said.
+/* What is open or being typed stays as it is when the page around it changes, and so do pictures and what a form has said.
 A form with typed text stays even where a reload has none any more: its answer says who was faster. */
 const STAYS = "#notice, form[data-changed]";
 /* Whether the page has asked by itself for what is put in now. */
 let isLive = false;
 Object.assign(Idiomorph.defaults.callbacks, {
-  beforeNodeMorphed: (old) => !(old instanceof Element && old.matches(isLive ? "form[data-changed], .preview, .audience" : "form[data-changed]")),
+  beforeNodeMorphed: (old) => !(old instanceof Element && old.matches(isLive ? "form[data-changed], .picture, .preview, .audience" : "form[data-changed], .picture")),
   beforeNodeRemoved: (old) => !(isLive && old instanceof Element && (old.matches(STAYS) || old.querySelector(STAYS))),
   beforeAttributeUpdated: (name, element) => !(name === "open" && element.matches("details:not([data-wrong]), dialog")),
 });
@@ -300,6 +300,20 @@ async function copyText(button) {
   if (isCopied || document.execCommand("copy")) button.textContent = button.dataset.copied;
 }
 
+/* A button with data-enlarge opens the dialog in the template after it: outside the content, where no reload reaches it. */
+function enlargePicture(button) {
+  const dialog = document.body.appendChild(button.nextElementSibling.content.firstElementChild.cloneNode(true));
+  dialog.onclose = () => dialog.remove();
+  dialog.showModal();
+}
+
+/* A file that only claims to be a picture keeps just its link. */
+function hideBrokenPictures() {
+  for (const image of document.querySelectorAll("[data-enlarge] img")) {
+    if (image.complete && image.currentSrc && !image.naturalWidth) image.parentElement.hidden = true;
+  }
+}
+
 /* A frame that shows a page in full, so that only the window scrolls. */
 function fitFrame(event) {
   if (event.target.matches?.("iframe[data-fit]")) {
@@ -380,6 +394,7 @@ if (document.body.dataset.person !== undefined) {
   document.addEventListener("keydown", pressKey);
   document.addEventListener("keydown", moveInPopover);
   document.addEventListener("load", fitFrame, true);
+  document.addEventListener("error", hideBrokenPictures, true);
   document.addEventListener("visibilitychange", followVisibility);
   document.addEventListener("toggle", (event) => {
     if (event.target.matches("details[open]")) event.target.querySelector("[autofocus]")?.focus();
@@ -390,6 +405,7 @@ if (document.body.dataset.person !== undefined) {
     else if (event.target.closest("[data-choose-files]")) openFileChoice(event.target.closest("form"));
     else if (event.target.closest("[data-insert]")) insertText(event.target.closest("[data-insert]"));
     else if (event.target.closest("[data-copy]")) copyText(event.target.closest("[data-copy]"));
+    else if (event.target.closest("[data-enlarge]")) enlargePicture(event.target.closest("[data-enlarge]"));
     else if (event.target.matches('a[href^="#field-"]')) document.querySelector(`details:has(${event.target.hash})`)?.toggleAttribute("open", true);
     else if (event.target instanceof HTMLDialogElement) event.target.close();
   });
@@ -457,5 +473,6 @@ if (document.body.dataset.person !== undefined) {
   setInterval(() => { if (!document.hidden && content().querySelector("[data-waiting]")) reload(); }, 4000);
   restoreDrafts();
   addUpTicked();
+  hideBrokenPictures();
   listen();
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Literal
 
 from fastapi.responses import Response
@@ -10,9 +11,15 @@ from garant.client import quote_path
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
 
-PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp")
-_SHOWN = (*PICTURES, "text/plain")
-"""Media types that cannot hold a script. All others are downloaded."""
+_SIGNATURES = {
+    "image/png": rb"\x89PNG\r\n\x1a\n",
+    "image/jpeg": rb"\xff\xd8\xff",
+    "image/gif": rb"GIF8[79]a",
+    "image/webp": rb"(?s)RIFF....WEBP",
+}
+"""How the files of each raster format begin. These formats cannot hold a script."""
+PICTURES = (*_SIGNATURES, "image/jpg", "image/pjpeg", "image/x-png")
+"""The media types that mail programs give to these formats."""
 
 
 @SCREEN.get("/attachments/{source}/{id:path}/{number}")
@@ -22,8 +29,10 @@ def open_attachment(
     """A file of an email in either direction, or of a note. The browser shows pictures and plain text,
     and stores the rest."""
     file = request.support.request("GET", f"/{source}/{quote_path(id)}/attachments/{number}")
-    kind, disposition = file.headers.get_content_type(), file.headers["Content-Disposition"]
-    is_shown = kind in _SHOWN
+    # The content decides what is a picture, because senders declare wrong types, by mistake or on purpose.
+    picture = next((kind for kind, start in _SIGNATURES.items() if re.match(start, file.body)), None)
+    kind, disposition = picture or file.headers.get_content_type(), file.headers["Content-Disposition"]
+    is_shown = picture is not None or kind == "text/plain"
     return Response(
         file.body,
         media_type=kind if is_shown else "application/octet-stream",

@@ -28,10 +28,7 @@ _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
 
 def list_attachments(raw: bytes) -> list[Attachment]:
     """The attachments of an email, in order."""
-    return [
-        Attachment(number=number, name=_file_name(part), kind=part.kind, size=_estimate_size(part))
-        for number, (_, part) in _find_attachments(raw)
-    ]
+    return [_describe(number, part) for number, (_, part) in _find_attachments(raw)]
 
 
 def count_attachments(raw: bytes) -> int:
@@ -41,10 +38,7 @@ def count_attachments(raw: bytes) -> int:
 
 def read_attachment(raw: bytes, number: int) -> bytes:
     """The content of the attachment with this number. Raises NotFound."""
-    for found, (source, part) in _find_attachments(raw):
-        if found == number:
-            return _decode(source, part)
-    raise NotFound(f"the email has no attachment {number}")
+    return _decode(*_get_attachment(raw, number))
 
 
 def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
@@ -56,8 +50,8 @@ def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
 
 def download_attachment(raw: bytes, number: int) -> Response:
     """The attachment with this number as a download. Raises NotFound."""
-    content = read_attachment(raw, number)
-    return make_download(list_attachments(raw)[number - 1], content)
+    source, part = _get_attachment(raw, number)
+    return make_download(_describe(number, part), _decode(source, part))
 
 
 def make_download(attachment: Attachment, content: bytes) -> Response:
@@ -68,6 +62,17 @@ def make_download(attachment: Attachment, content: bytes) -> Response:
         "X-Content-Type-Options": "nosniff",
     }
     return Response(content, headers=headers, media_type=attachment.kind)
+
+
+def _describe(number: int, part: Part) -> Attachment:
+    return Attachment(number=number, name=_file_name(part), kind=part.kind, size=_estimate_size(part))
+
+
+def _get_attachment(raw: bytes, number: int) -> tuple[bytes, Part]:
+    for found, file in _find_attachments(raw):
+        if found == number:
+            return file
+    raise NotFound(f"the email has no attachment {number}")
 
 
 def _find_attachments(raw: bytes) -> Iterator[tuple[int, tuple[bytes, Part]]]:
