@@ -137,6 +137,7 @@ def show_ticket(ticket: str, as_json: bool) -> None:
             entry=lambda one: one.entry,
             minutes=lambda one: one.minutes,
             at=lambda one: format_time(one.at),
+            description=lambda one: one.description,
         )
     click.echo("\nevents")
     print_table(
@@ -291,14 +292,17 @@ def change_severity(ticket: str, severity: str, at: str | None, key: str | None)
 @click.argument("ticket")
 @click.argument("minutes", type=MINUTES)
 @click.option("--entry", help="An id that you choose; the next number if left out.")
+@click.option("--description", help="What was done. The customer reads it in the portal.")
 @at_option
 @key_option
-def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: str | None) -> None:
+def log_work(
+    ticket: str, minutes: int, entry: str | None, at: str | None, key: str | None, **more: Any
+) -> None:
     """Log time spent on a ticket.
 
     MINUTES is a number, or a duration such as 1.5h or 1:30.
     """
-    body = {"minutes": minutes, "entry": entry, "at": at}
+    body = {"minutes": minutes, "entry": entry, "at": at, **more}
     logged = SUPPORT.call(LOG_WORK, ticket, body=body, key=key)
     click.echo(f"logged: {minutes} min on {logged.ticket} as entry {logged.entry}")
     if logged.kind == "unclassified" and logged.has_quota:
@@ -313,10 +317,11 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
 @click.argument("entry")
 @click.argument("minutes", type=MINUTES)
 @click.option("--at", type=INSTANT, metavar="INSTANT", help="The corrected date of the work.")
+@click.option("--description", help='The new description, which the customer reads; "" removes it.')
 @key_option
-def correct_work(ticket: str, entry: str, minutes: int, at: str | None, key: str | None) -> None:
+def correct_work(ticket: str, entry: str, minutes: int, at: str | None, key: str | None, **more: Any) -> None:
     """Correct a time entry."""
-    _act(CORRECT_WORK, ticket, key=key, entry=entry, minutes=minutes, at=at)
+    _act(CORRECT_WORK, ticket, key=key, entry=entry, minutes=minutes, at=at, **more)
 
 
 @app.command("close")

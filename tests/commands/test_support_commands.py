@@ -76,6 +76,17 @@ def test_a_ticket_from_its_opening_to_its_end(engine: Engine, tmp_path: Path) ->
     assert "answered" in garant("ticket reopen T-000001")
 
 
+def test_the_description_of_work_stays_until_it_is_replaced_or_removed(engine: Engine) -> None:
+    add_subscription(engine)
+    garant("ticket open --account A-1 --severity serious")
+    garant("ticket log T-000001 25 --description", "Read [b]the log")
+    garant("ticket correct T-000001 1 20")
+    assert "Read [b]the log" in garant("ticket show T-000001")
+    for typed, stored in (("Called back", "Called back"), ("", None)):
+        garant("ticket correct T-000001 1 20 --description", typed)
+        assert garant_json("ticket show T-000001")["work"][0]["description"] == stored
+
+
 def test_a_ticket_whose_terms_promise_nothing_is_not_called_uncovered(engine):
     add_subscription(engine)
     store_terms(engine, replace(BUILT_IN, support=None, quota=None))
