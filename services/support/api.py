@@ -31,6 +31,7 @@ from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
 from services.support.tickets.api.outages import outage_routes
 from services.support.tickets.api.portal import portal_ticket_routes
+from services.support.tickets.api.portal_work import portal_work_routes
 from services.support.tickets.api.reply_templates import reply_template_routes
 from services.support.tickets.api.signatures import signature_routes
 from services.support.tickets.api.tickets import ticket_routes
@@ -123,7 +124,7 @@ def build_api(
         log_activity(api, engine, activity, clock, tickets, contacts),
     ):
         api.include_router(routes, dependencies=needs_token)
-    add_portal_routes(api, portal_ticket_routes(engine, settings, clock))
+    add_portal_routes(api, portal_ticket_routes(engine, settings, clock), portal_work_routes(engine))
     add_portal_routes(api, sign_in_routes(engine, settings, clock))
     api.include_router(webhook_routes(engine, settings, clock))
     return api

@@ -35,6 +35,7 @@ PAGES = {
     "GET /": "account",
     "GET /months/{month}": "month",
     "POST /months/{month}/claims/{subscription}": "subscription",
+    "GET /hours/{starts_on}/{subscription}": "year",
     "GET /incidents/{incident}": "incident",
     "GET /tickets": "account",
     "GET /tickets/{ticket}": "ticket",
@@ -78,6 +79,7 @@ APIS = {
         "GET /tickets": "account",
         "GET /tickets/{ticket}": "ticket",
         "GET /tickets/{ticket}/emails/{email}/attachments/{number}": "file",
+        "GET /work-descriptions": "account",
     },
     "status": {
         "GET /months/{month}": "month",
@@ -97,7 +99,7 @@ SIGN_IN_API = {
 WIRED = {
     "billing": ["credit_review_routes", "portal_routes", "statements"],
     "status": ["account_budget_routes", "account_routes", "own_incident_routes", "portal_evidence_routes"],
-    "support": ["portal_ticket_routes", "sign_in_routes"],
+    "support": ["portal_ticket_routes", "portal_work_routes", "sign_in_routes"],
 }
 """What the services pass to `add_portal_routes`; `portal_services` must do the same."""
 CLIENTS = {"billing": BILLING, "support": SUPPORT, "status": STATUS}
@@ -116,6 +118,8 @@ def services(tmp_path_factory):
         support.post("/tickets/T-000001/notes", {"text": "Another internal note", "attachments": files})
         support.post("/tickets/T-000001/assignee", {"assignee": "staff-bea"})
         support.post("/tickets/T-000003/response", {"text": "We are looking into it."})
+        support.post("/tickets/T-000001/work", {"entry": "E-0", "minutes": 15, "description": "Read the log"})
+        support.post("/tickets/T-000002/work", {"entry": "E-0", "minutes": 15, "description": "Called Carla"})
         for subscription in ("S-1", "S-2"):  # so that both have a credit note
             number = billing.get("/invoices", subscription=subscription)[0]["number"]
             billing.post(f"/invoices/{number}/void", {"reason": "an internal note"})
@@ -151,6 +155,7 @@ def read_ids(account):
         "account": [{}],
         "month": [{"month": "2026-11"}],
         "subscription": [{"month": "2026-11", "subscription": "S-3" if account == "A-1" else "S-2"}],
+        "year": [{"starts_on": "2026-10-01", "subscription": "S-1" if account == "A-1" else "S-2"}],
         "ticket": [{"ticket": one} for one in tickets],
         "file": [
             {"ticket": ticket, "email": email["id"], "number": file["number"]}

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
+from urllib.parse import quote
 
 import structlog
 from sqlalchemy import Connection, Engine, Row, select
@@ -226,7 +227,7 @@ def _find_quota(
             zone=zone,
             response_times=response_times,
             is_corrected=bool(misinformed),
-        )
+        ) | {"hours_path": f"/hours/{event.year_starts_on}/{quote(event.subscription)}"}
 
     return values, recipients
 

@@ -13,10 +13,11 @@ from starlette.exceptions import HTTPException
 from garant.client import RequestRefused
 from garant.client.billing.credits import GET_OWN_REVIEWS
 from garant.client.billing.portal import CLAIM_OWN_PERIOD, GET_OWN_ACCOUNT, LIST_OWN_CREDITS
-from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
+from garant.client.status.account_month import GET_PORTAL_MONTH, AccountMonth, Work
 from garant.client.status.budgets import LIST_PORTAL_BUDGETS
 from garant.money import format_amount
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
+from services.console.portal.pages.hours import read_descriptions
 from services.console.portal.pages.incidents import explains, read_incidents
 from services.console.portal.pages.tickets import ask_status, read_tickets
 from shared.calendar import month_of, period_containing
@@ -99,6 +100,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     if is_present and (past := [one for one in months if one < name]) and request.uses("claims"):
         # The last period's deadline runs while its credit still waits for the close or for usage.
         earlier = request.unless_away(lambda: ask_status(request, GET_PORTAL_MONTH, past[-1]))
+    work = _list_work(figures)
     return request.render(
         "month.html",
         month=month,
@@ -114,7 +116,10 @@ def _render(request: CustomerContext, month: date) -> Response:
         maintenance=news.maintenance if news and is_present else [],
         explains=explains,
         responses=responses,
-        tickets=read_tickets(request, _list_ticket_ids(responses, figures)),
+        tickets=read_tickets(
+            request, list(dict.fromkeys(one.ticket for rows in (responses, work) for one in rows))
+        ),
+        descriptions=read_descriptions(request, work),
         credits=[one for one in credits if is_for_month(one.period, month, request.zone)],
         claimable=[one for one in credits if one.status == "claimable" and is_present],
         products=request.products,
@@ -129,8 +134,7 @@ def _render(request: CustomerContext, month: date) -> Response:
     )
 
 
-def _list_ticket_ids(responses: list[FirstResponse], figures: AccountMonth | None) -> list[str]:
-    """The tickets that the page names, those of the latest work before those of earlier work."""
+def _list_work(figures: AccountMonth | None) -> list[Work]:
+    """The time entries that the page lists, each quota's latest first."""
     quotas = [quota for one in (figures.subscriptions if figures else ()) for quota in one.quotas]
-    work = [one for quota in quotas for one in reversed(quota.work)]
-    return list(dict.fromkeys(one.ticket for rows in (responses, work) for one in rows))
+    return [one for quota in quotas for one in reversed(quota.work)]

@@ -1,0 +1,59 @@
+"""The time entries behind a subscription's support quota. They come from the status service with the quota
+itself, so they add up to it. Support adds the descriptions and subjects, which no event contains."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+
+from fastapi import APIRouter, HTTPException
+from fastapi.responses import Response
+
+from garant.client.status.account_month import GET_PORTAL_MONTH, Quota, Work
+from garant.client.support.portal_work import LIST_OWN_WORK
+from services.console.portal.customer_request import CustomerContext, CustomerRequest
+from services.console.portal.pages.lists import PAGE_LENGTH, After
+from services.console.portal.pages.tickets import ask_status, read_tickets
+from shared.web.refusals import ignore_refusal
+
+ROUTES = APIRouter()
+
+
+@ROUTES.get("/hours/{starts_on}/{subscription:path}")
+def show_hours(request: CustomerRequest, starts_on: date, subscription: str, after: After = 0) -> Response:
+    """Lists the entries of the year that begins on `starts_on`, the newest first. Warnings link here."""
+    year = _read_quota(request, subscription, starts_on, starts_on)
+    if year:  # A month's figures stop at its end, so only the year's latest month has all entries.
+        year = _read_quota(request, subscription, starts_on, min(request.today, year.ends_on - timedelta(1)))
+    if year is None:  # A correction after the warning can leave a year with neither a quota nor work.
+        return request.redirect("/")
+    work = year.work[::-1][after : after + PAGE_LENGTH]
+    return request.render(
+        "hours.html",
+        subscription=subscription,
+        year=year,
+        last_day=year.ends_on - timedelta(1),
+        work=work,
+        tickets=read_tickets(request, list(dict.fromkeys(one.ticket for one in work))),
+        descriptions=read_descriptions(request, work),
+        next=after + PAGE_LENGTH if after + PAGE_LENGTH < len(year.work) else None,
+        is_first_page=not after,
+    )
+
+
+def read_descriptions(request: CustomerContext, work: list[Work]) -> dict[str, dict[str, str]]:
+    """The descriptions of these entries, by ticket and entry; none if support is away or lacks the route."""
+    if ids := list(dict.fromkeys(one.ticket for one in work))[:200]:  # the most that support accepts
+        with ignore_refusal(404):
+            found = request.start(lambda: request.support.call(LIST_OWN_WORK, request.account, ticket=ids))
+            return found() or {}
+    return {}
+
+
+def _read_quota(request: CustomerContext, subscription: str, starts_on: date, day: date) -> Quota | None:
+    """The quota of the year that begins on `starts_on`, with the work up to the end of the month of `day`.
+    Raises HTTPException unless the account had the subscription in that month."""
+    figures = ask_status(request, GET_PORTAL_MONTH, f"{day:%Y-%m}") if day <= request.today else None
+    for one in figures.subscriptions if figures else ():
+        if one.subscription == subscription:
+            return next((year for year in one.quotas if year.starts_on == starts_on), None)
+    raise HTTPException(404)
