@@ -36,6 +36,8 @@ _HEADING = re.compile(
 _TARGET = r"<(?:(?<!\n\n<)|(?=[^<> ]*+>.))\n?(?:https?|mailto|tel):[^<> ]*+>"
 _ADDED = re.compile(rf"{_TARGET}|\[(?:cid:|image: |https?:)[^\[\]\n]*+\]")
 """Links' targets and pictures' names, which come from HTML. A link that is a paragraph counts as text."""
+_EMBEDDED = re.compile(r"\[cid:([^\s@\[\]]++)@[^\s\[\]]++\]")
+"""Outlook's placeholder for a picture. Only the file's name in it means something to a reader."""
 _SCANNED = re.compile(r"https://[\w.-]+/(?:v\d/)?(?:\w*\?u(?:rl)?=(http[^\s&]+)|__((?:(?!__;)\S)+))[^\s>)]*")
 """A link that a mail server has wrapped in one to its own scanner, as Safe Links and Proofpoint do."""
 _HYPHEN = re.compile(r"-(?:(?!\d)|(?<=\w-))")
@@ -80,6 +82,7 @@ class QuotedHistory:
 
     def fold(self, text: str) -> list[Passage]:
         """Add an email, and return its passages in order. At least one of them is shown."""
+        text = _EMBEDDED.sub(r"[image: \1]", text)
         lines = text.rstrip().split("\n")
         sections, is_unmarked = _read_sections(lines), False
         folded: dict[int, bool] = {}

@@ -198,3 +198,7 @@ def test_a_new_word_is_shown_in_any_line_of_a_quote_that_is_wrapped_anew(seed):
     assert read_new_text(join(NEW, GMAIL, mark("\n".join(lines))), EARLIER) == NEW
     lines[chance.randrange(len(lines))] += " jamais"
     assert "jamais" in read_new_text(join(NEW, GMAIL, mark("\n".join(lines))), EARLIER)
+
+
+def test_outlooks_placeholder_for_a_picture_is_shortened_to_its_name():
+    assert read_new_text("Voici :\n[cid:image001.png@01DC7A2B.5F3E]", []) == "Voici :\n[image: image001.png]"

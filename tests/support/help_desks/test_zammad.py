@@ -147,7 +147,9 @@ def test_a_customers_ticket_is_opened_answered_worked_on_classified_closed_and_o
     assert deliver(http, AGAIN) == ["TicketReopened"]
     ticket = read_ticket(http)
     assert ticket["responded_at"] == "2026-11-27T08:00:00.500Z"
-    assert ticket["work"] == [{"entry": "zammad-105", "minutes": 25, "at": "2026-11-27T08:00:00.500Z"}]
+    assert ticket["work"] == [
+        {"entry": "zammad-105", "minutes": 25, "at": "2026-11-27T08:00:00.500Z", "description": None}
+    ]
     assert (ticket["kind"], ticket["status"]) == ("account", "open")
     with read_transaction(engine) as connection:
         assert connection.execute(select(outgoing_emails.c.id)).all() == []

@@ -8,7 +8,7 @@ from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
 from services.support.tables import tickets
-from services.support.tickets.customer_thread import _find_foreign_pasts
+from services.support.tickets.customer_thread import find_foreign_pasts
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_commands import list_work
 from shared.database import read_transaction
@@ -29,7 +29,7 @@ def portal_work_routes(engine: Engine) -> APIRouter:
         own = select(tickets).where(c.account == account, c.account != UNKNOWN_ACCOUNT, c.ticket.in_(ticket))
         with read_transaction(engine) as connection:
             rows = connection.execute(own).all()
-            pasts = _find_foreign_pasts(connection, account, rows)
+            pasts = find_foreign_pasts(connection, account, rows)
             for id in (row.ticket for row in rows):
                 # A moved entry may get a new number, but it has the same time as the one it leaves behind.
                 left = (list_work(connection, past.ticket).values() for past in pasts.get(id, ()))
