@@ -23,16 +23,19 @@ _FIELD = rf"\*?(?:{_SUBJECT}|{_OTHER}){_VALUE}"
 _ON = r"(?:On|Le|Am|Il|In data) "
 _WROTE = r"(?:wrote|(?<!['’])a\sécrit|ha\sscritto|schrieb[^:\n]{0,150}+)"
 _HEADING = re.compile(
-    r"\n(?:(?:[-_]{8,}+|-{2,}+[^-\n]{1,40}+-{2,}+)\n{1,3})?(?:"
+    r"\n(?:(?:[-_]{8,}+|-{2,}+(?=[^-\n]*(?i:messag|nachricht|mail))[^-\n]{1,40}+-{2,}+)\n{1,3})?(?:"
     # Header fields in any order. One of them is the subject, and a long list of addresses may be wrapped.
     rf"(?=\*?\w[\w -]{{0,10}}\xa0?:)(?=(?:.*+\n){{0,12}}?\*?(?:{_SUBJECT}){_VALUE})(?:{_FIELD}){{0,3}}"
-    rf"\*?(?:From|De|Von|Da|Mittente){_VALUE}(?:(?:\n|(?:(?=[^:\n]*[@<>;]).++\n){{1,3}}?)??{_FIELD}){{1,6}}"
+    # Either all fields have a blank line between them, or the first blank line ends them.
+    rf"\*?(?:From|De|Von|Da|Mittente){_VALUE}"
+    rf"(?:(?:\n{_FIELD}){{1,6}}|(?:(?:(?=[^:\n]*[@<>;]).++\n){{0,3}}?{_FIELD}){{1,6}})"
     # "On 3 May 2027, Anna wrote:", on up to three lines. Its date tells it from a sentence of the sender's.
     rf"|(?:-++ ?)?{_ON}(?=\w+ \w+ wrote|(?=(?:[^\s\d]++\s){{0,3}}\d)[^:]{{0,100}}?(?:\d:\d\d|\d{{4}}|@))"
-    rf"(?:.{{1,150}}+(?<![.!?])\n(?!{_ON})(?:.{{1,80}}+\n(?!{_ON}))??)??.{{0,250}}?{_WROTE}\s?(?::|-++)\n"
+    rf"(?:(?=.*(?:[,<@]|schrieb)).{{1,150}}+(?<![.!?])\n(?!{_ON})(?:.{{1,80}}+\n(?!{_ON}))??)??.{{0,250}}?{_WROTE}\s?(?::|-++)\n"
     # "Anna <anna@example.org> wrote:", or only a date and an address.
     rf"|(?:[^\n<.,:!?]{{1,50}}+<\S++ {_WROTE}(?::\d\d.{{0,9}})?\s?|\d{{4}}-\d\d-\d\d [^\n<]++<\S+>):\n)"
 )
+_SUBJECT_FIELD = re.compile(rf"^\*?(?:{_SUBJECT})[ \xa0]?:(.*)", re.MULTILINE)
 _TARGET = r"<(?:(?<!\n\n<)|(?=[^<> ]*+>.))\n?(?:https?|mailto|tel):[^<> ]*+>"
 _ADDED = re.compile(rf"{_TARGET}|\[(?:cid:|image: |https?:)[^\[\]\n]*+\]")
 """Links' targets and pictures' names, which come from HTML. A link that is a paragraph counts as text."""
@@ -57,10 +60,15 @@ class Passage(NamedTuple):
 
 
 class _Section:
-    """The lines of an email from one heading to the next, by number. `keys` are those of the body as they
-    are compared, `text` joins them, and `offsets` and `breaks` say where in it lines begin and end."""
+    """A part of an email that begins at a quote's heading, or at the top, and ends at the next heading.
+
+    `heading` and `body` hold line numbers. `keys` has each line of the body in the form in which it is
+    compared, and `text` is all of them joined. `offsets` and `breaks` are the positions in `text` at which a
+    line begins or ends. `subject` is the heading's subject in the same form, or empty if it has none."""
 
     def __init__(self, keys: list[str], start: int, body: int, end: int) -> None:
+        found = _SUBJECT_FIELD.search("\n".join(keys[start:body]))
+        self.subject = found[1].rpartition(":")[2] if found else ""  # without "Re:" and the like
         self.heading, self.body = range(start, body), [n for n in range(body, end) if keys[n]]
         self.keys = [keys[n] for n in self.body]
         self.text, self.offsets = "".join(self.keys), [0, *accumulate(map(len, self.keys))]
@@ -73,6 +81,7 @@ class QuotedHistory:
     def __init__(self, earlier: Iterable[str] = ()) -> None:
         self._texts: set[tuple[str, bool]] = set()
         self._places: dict[str, tuple[_Section, int]] = {}
+        self._subjects: dict[str, set[str]] = {}
         for text in earlier:
             self.remember(text)
 
@@ -93,7 +102,10 @@ class QuotedHistory:
             quoted = [i for i, n in enumerate(section.body) if is_unmarked or lines[n].startswith(">")]
             known, has_opening = self._find_known(section, quoted, is_marked=not is_unmarked)
             # Above a forwarded email, the heading is news: it says who wrote that one.
-            folded |= dict.fromkeys(section.heading, has_opening or 0 < len(known) == len(quoted))
+            is_repeated = has_opening or 0 < len(known) == len(quoted)
+            # So is a new subject above a known text, as when an alert about another server is forwarded.
+            is_same = not section.subject or self._subjects.get(section.text, {""}) & {"", section.subject}
+            folded |= dict.fromkeys(section.heading, is_repeated and bool(is_same))
             folded |= {n: i in known for i, n in enumerate(section.body)}
         self._index(sections)
         if all(folded.values()) or not any(folded.values()):
@@ -102,6 +114,7 @@ class QuotedHistory:
 
     def _index(self, sections: list[_Section]) -> None:
         for section in sections:
+            self._subjects.setdefault(section.text, set()).add(section.subject)
             if (identity := (section.text, not section.heading)) not in self._texts:
                 self._texts.add(identity)
                 for key, at in zip(section.keys[::-1], section.offsets[-2::-1], strict=True):

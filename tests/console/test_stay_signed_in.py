@@ -61,7 +61,6 @@ ROUTINE = """
 /terms/page
 /tickets/emails/sent/{email}/{decision}
 /tickets/new
-/tickets/organizations
 /tickets/quarantine/{message}/accept
 /tickets/quarantine/{message}/discard
 /tickets/quarantine/{message}/join
@@ -222,13 +221,15 @@ def test_after_twelve_hours_only_the_routine_forms_are_accepted(app, eve, clock)
     assert {*paths} - {*answers} == {"/language", "/sign-in", "/sign-in/link", "/sign-out"}
 
 
-def test_after_twelve_hours_assigning_a_ticket_adds_no_contact_or_domain(app, eve, clock):
+def test_after_twelve_hours_the_forms_of_tickets_add_no_contact_and_send_no_invoice(app, eve, clock):
     browser = sign_in(open_browser(app), eve)
     clock.now += 12 * HOUR
     fields = {"form": form_token(browser.get("/tickets/new").text), "suggested": "A-1"}
     for box in ("add_contact", "add_domain"):
         refusal = browser.post("/tickets/T-000001/account", data={**fields, box: "demo.example"})
         assert refusal.headers["location"].startswith("/sign-in?")
+    refusal = browser.post("/tickets/emails/sent/invoice/2027-1/resend", data=fields)
+    assert refusal.headers["location"].startswith("/sign-in?")
 
 
 def test_pages_warn_of_the_new_sign_in_only_where_a_form_needs_it(app, eve, status, clock):

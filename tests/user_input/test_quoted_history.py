@@ -202,3 +202,29 @@ def test_a_new_word_is_shown_in_any_line_of_a_quote_that_is_wrapped_anew(seed):
 
 def test_outlooks_placeholder_for_a_picture_is_shortened_to_its_name():
     assert read_new_text("Voici :\n[cid:image001.png@01DC7A2B.5F3E]", []) == "Voici :\n[image: image001.png]"
+
+
+REQUESTS = "Please send us the log file of the server.\nWhich version do you run at the moment?"
+FIELDS = "From: Support <support@vendor.example>\nSent: Monday 3 May 2027 10:00\nSubject: {}\n\n"
+
+
+@pytest.mark.parametrize(
+    ("news", "email"),
+    [
+        ("A: we run 4.2", FIELDS + "A: we run 4.2\n\n" + REQUESTS),
+        ("--- URGENT: all is down ---", "--- URGENT: all is down ---\n" + FIELDS + REQUESTS),
+        (
+            "Le 4 mai à 10:00 le serveur est retombé",
+            "Le 4 mai à 10:00 le serveur est retombé\nSupport <s@vendor.example> a écrit :\n> "
+            + REQUESTS.replace("\n", "\n> "),
+        ),
+    ],
+)
+def test_a_line_of_the_sender_that_resembles_a_heading_is_shown(news, email):
+    assert news in read_new_text("Hello\n\n" + email.format("Re: Export"), [REQUESTS])
+
+
+def test_a_forwarded_email_with_a_known_text_shows_its_new_subject():
+    first = "See below.\n\n" + FIELDS.format("db1 is down") + REQUESTS
+    assert "db2 is down" in read_new_text("And this.\n\n" + FIELDS.format("db2 is down") + REQUESTS, [first])
+    assert read_new_text("Again.\n\n" + FIELDS.format("Fwd: db1 is down") + REQUESTS, [first]) == "Again."

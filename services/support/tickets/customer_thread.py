@@ -39,7 +39,7 @@ class SharedEmail(Struct, frozen=True):
 
 def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[Any]]) -> dict[str, str]:
     """The subjects of these tickets of the account, by id; without those that another customer wrote."""
-    pasts = find_foreign_pasts(connection, account, own)
+    pasts = _find_foreign_pasts(connection, account, own)
     return {
         row.ticket: row.subject
         for row in own
@@ -47,7 +47,7 @@ def read_own_subjects(connection: Connection, account: str, own: Sequence[Row[An
     }
 
 
-def find_foreign_pasts(
+def _find_foreign_pasts(
     connection: Connection, account: str, own: Sequence[Row[Any]]
 ) -> dict[str, list[Row[Any]]]:
     """For those of an account's tickets that have emails from another customer's: those other tickets.
@@ -121,7 +121,7 @@ def _choose_received(
 
 def _find_last_move(connection: Connection, ticket: Row[Any]) -> int:
     """When the ticket last got emails from another customer's (ms); 0 if it never did."""
-    past = find_foreign_pasts(connection, ticket.account, [ticket]).get(ticket.ticket, ())
+    past = _find_foreign_pasts(connection, ticket.account, [ticket]).get(ticket.ticket, ())
     c = ticket_events.c
     opened = select(func.min(c.recorded_at)).where(c.ticket.in_({one.moved_to for one in past}))
     return max(connection.execute(opened.group_by(c.ticket)).scalars(), default=0) if past else 0

@@ -256,8 +256,9 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
         entry = next_entry(taken) if work.entry in taken else work.entry
         record_event(connection, events.WorkLogged(target.account, new, entry, work.minutes, at), clock)
         record_event(connection, events.WorkCorrected(old.account, old.ticket, work.entry, 0, at), clock)
-        describe_work(connection, new, entry, work.description)
-        describe_work(connection, old.ticket, work.entry, None)
+        if old.account in (target.account, UNKNOWN_ACCOUNT):  # another customer must not read the description
+            describe_work(connection, new, entry, work.description)
+            describe_work(connection, old.ticket, work.entry, None)
     its_messages = update(messages).where(messages.c.ticket == old.ticket)
     connection.execute(its_messages.where(messages.c.contact.is_(None)).values(contact=contact))
     connection.execute(its_messages.values(ticket=new))

@@ -122,9 +122,15 @@ def send_incident_reply(
         raise InvalidRequest(f"ticket {ticket} was withdrawn or moved, or is answered in a help desk")
     if reply.seen_at and _has_colleague_answered(connection, row, reply.seen_at):
         raise InvalidRequest(f"a colleague has answered ticket {ticket} meanwhile")
+    m = messages.c
+    is_newer = (
+        (m.ticket == ticket) & (m.state == "joined") & ~m.is_note & (m.ingested_at > (reply.seen_at or 0))
+    )
+    if reply.seen_at and connection.scalar(select(m.message).where(is_newer).limit(1)):
+        raise InvalidRequest(f"the customer has written in ticket {ticket} meanwhile")
     text = reply.texts.get(row.language) or next(iter(reply.texts.values()))
     own_key = key and sha256(f"{key} {ticket} {text}".encode()).hexdigest()
-    if not answer_ticket(connection, settings, ticket, text, clock, own_key, is_personal=True):
+    if not answer_ticket(connection, settings, ticket, text, clock, own_key, is_personal=reply.personal):
         return
     if row.kind == "unclassified":
         record_event(connection, events.TicketClassified(row.account, ticket, "global", clock()), clock)

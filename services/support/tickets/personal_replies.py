@@ -16,6 +16,7 @@ from services.support.email.writing.translations import format_instant
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import messages, outgoing_emails, staff_signatures
+from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.thread_emails import read_thread_emails
 from shared.locales.locale import Language
 from shared.user_input.quoted_history import read_new_text
@@ -51,12 +52,16 @@ def write_personal_reply(
 
 
 def _read_new_text(connection: Connection, email: Row[Any]) -> str:
-    """What a received email adds to its ticket, cut where it is very long."""
+    """What a received email adds to its ticket, cut where it is very long. It is empty if an earlier email
+    was erased, because a quote of that one would pass for new text."""
     m, c = messages.c, outgoing_emails.c
-    received = select(m.text).where(m.ticket == email.ticket, m.message < email.message, m.text.is_not(None))
+    before = (m.ticket == email.ticket) & (m.message < email.message)
+    received = connection.scalars(select(m.text).where(before, m.state.in_((*BY_CUSTOMER, "staff")))).all()
+    if None in received:
+        return ""
     sent = read_emails(
         connection, c.ticket == email.ticket, c.purpose != "copy", c.created_at <= email.ingested_at
     )
-    earlier = [*connection.scalars(received), *(with_text(one).text or "" for one in sent)]
+    earlier = [*received, *(with_text(one).text or "" for one in sent)]
     text = read_new_text(email.text or "", earlier).strip()
     return text[:_MAX_QUOTE_LENGTH] + (" […]" if text[_MAX_QUOTE_LENGTH:] else "")

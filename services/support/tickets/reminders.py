@@ -1,8 +1,8 @@
 """Reminders: staff put a ticket aside, and it returns by itself.
 
 A ticket returns at its `remind_at`, or earlier when one of its deadlines is at risk. That is decided whenever
-tickets are read, so it follows a changed deadline and needs no job that could fail. A ticket with a reminder
-never waits for the customer, because Today would not list it on its return.
+tickets are read, so it follows a changed deadline and needs no job that could fail. The work list leaves out
+tickets that wait for the customer, so `waiting_for_customer` stays false as long as there is a reminder.
 """
 
 from __future__ import annotations

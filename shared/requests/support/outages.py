@@ -66,7 +66,9 @@ class IncidentReply(RequestBody):
         min_length=1, description="The text by language. A ticket in another language gets the first text"
     )
     close: bool = False
+    personal: bool = Field(default=False, description="As for the response to a single ticket")
     seen_at: RequestTime | None = Field(
         default=None,
-        description="When the tickets were listed. One that a colleague answered later is skipped",
+        description="When the tickets were listed. One in which a colleague or the customer wrote later is "
+        "skipped",
     )

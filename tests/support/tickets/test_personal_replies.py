@@ -1,18 +1,29 @@
 """A reply from the console is one ordinary email: To and Cc, a signature and a quote, and what erasure and
 bounces make of it."""
 
+from concurrent.futures import ThreadPoolExecutor, wait
 from email import message_from_bytes, policy
 
 import pytest
 from sqlalchemy import update
 
-from garant.time import MINUTE
+from garant.time import MINUTE, format_instant
 from services.support.email.sending.packed_emails import pack_next_email, read_emails
-from services.support.tables import outgoing_emails, ticket_words
+from services.support.tables import contacts, outgoing_emails, raw_messages, ticket_words
+from services.support.tickets import replies
 from services.support.tickets.people.erase_contact import erase_contact, erase_message, erase_sender
 from shared.database import write_transaction
 from tests.support.email.test_bounces import FAILED, report
-from tests.support.helper import ANNA, OUR_ADDRESS, STAFF, Inbox, add_customers, email, support_settings
+from tests.support.helper import (
+    ANNA,
+    OUR_ADDRESS,
+    STAFF,
+    Inbox,
+    add_customers,
+    email,
+    set_deadline,
+    support_settings,
+)
 
 UGO, ZOE = "ugo@demo.example", "zoe@partner.example"
 BEA = {"Garant-Author": "bea"}
@@ -189,3 +200,91 @@ def test_a_signature_goes_with_its_person(http):
     assert http.get("/signatures/bea").json() == {"text": "Bea"}
     http.delete("/staff/bea")
     assert http.get("/signatures/bea").json() == {"text": ""}
+
+
+def ugo_writes(inbox, text="My badge is zebra, and I have worked in Geneva since last year."):
+    headers = [f"Cc: {ANNA}", "In-Reply-To: <1@demo.example>"]
+    inbox.receive_one(email("Re: It", text, sender=UGO, message_id="<2@demo.example>", more=headers))
+    return text
+
+
+def bounce(inbox, message, address):
+    """A report about `address` that contains the whole email and arrives at the shared return address."""
+    with write_transaction(inbox.engine) as connection:
+        connection.execute(update(outgoing_emails).values(state="accepted", return_token=None))
+    failed = FAILED.replace(ANNA.encode(), address.encode()).replace(b"no such", address.encode())
+    return inbox.receive_one(report(failed, original=message.as_bytes()))
+
+
+def test_a_bounce_about_an_unknown_or_erased_address_is_not_charged_to_the_requester(reply, inbox):
+    sent = reply()[ANNA]
+    assert bounce(inbox, sent, "ugo@home.example").ticket == TICKET
+    assert {row.state for row in inbox.rows(outgoing_emails)} == {"accepted"}
+
+    erase_sender(inbox.engine, UGO, inbox.clock)
+    assert bounce(inbox, sent, UGO).erased
+    states = {row.recipient: (row.state, row.reason) for row in inbox.rows(outgoing_emails)}
+    assert states == {ANNA: ("accepted", None), None: ("bounced", "erased")}
+
+
+def test_erasing_one_email_also_empties_a_bounce_that_contains_its_quote(reply, inbox):
+    bounce(inbox, reply()[UGO], UGO)
+    erase_message(inbox.engine, 1)
+    assert [row.data for row in inbox.rows(raw_messages)] == [None, None]
+
+
+def test_an_erased_email_does_not_return_as_a_quote_inside_a_quote(reply, inbox):
+    text = f"Any news?\n\nOn 3 May 2027 at 10:00, Ugo wrote:\n> {ugo_writes(inbox)}"
+    inbox.receive_one(
+        email("Re: It", text, message_id="<3@demo.example>", more=["In-Reply-To: <2@demo.example>"])
+    )
+    erase_sender(inbox.engine, UGO, inbox.clock)
+    assert "zebra" not in reply()[ANNA].as_string()
+
+
+def test_somebody_whose_ticket_was_merged_leaves_the_copy_and_a_long_name_stays_whole(reply, inbox, http):
+    name = 'Rossi, Anna "Nina" (Department of very long names and other matters, second floor; east wing)'
+    with write_transaction(inbox.engine) as connection:
+        connection.execute(update(contacts).values(name=name))
+    inbox.wait(MINUTE)
+    http.put("/contacts/C-3", json={"account": "A-1", "addresses": [UGO], "language": "it"})
+    other = inbox.receive_one(email("Other", "Mine too.", sender=UGO, message_id="<2@demo.example>")).ticket
+    for ticket in (TICKET, other):
+        set_deadline(inbox.engine, ticket, "2026-11-28T09:00:00.000Z", None)
+    assert http.post(f"/tickets/{TICKET}/merge", json={"ticket": other}).json()["ticket"] == TICKET
+    assert reply()[ANNA]["Cc"] == UGO
+
+    assert erase_contact(inbox.engine, "C-3", inbox.clock).kept == {}
+    sent = read_sent(inbox, "We are on it.")[ANNA]
+    assert (sent["Cc"], [one.display_name for one in sent["To"].addresses]) == (None, [name])
+
+
+def test_an_erasure_waits_for_a_reply_that_is_being_written_and_cleans_it(reply, inbox, monkeypatch):
+    ugo_writes(inbox)
+    index_ticket, erasures = replies.index_ticket, []
+    with ThreadPoolExecutor(1) as pool:
+
+        def erase_meanwhile(connection, ticket):
+            erasures.append(pool.submit(erase_sender, inbox.engine, UGO, inbox.clock))
+            wait(erasures, timeout=1)  # it cannot end yet; on a slow machine it only starts later
+            index_ticket(connection, ticket)
+
+        monkeypatch.setattr(replies, "index_ticket", erase_meanwhile)
+        reply()
+    assert erasures[0].result().kept == {}
+    assert "zebra" not in read_sent(inbox, "We are on it.")[ANNA].as_string()
+
+
+def test_the_reply_to_an_incidents_tickets_is_personal_on_request_and_stops_for_new_mail(inbox, http):
+    def send(text, **more):
+        request = {"tickets": [TICKET], "texts": {"it": text}, **more}
+        return http.post("/incident-tickets/replies", json=request).json()["answered"]
+
+    seen_at = format_instant(inbox.clock())
+    inbox.wait(MINUTE)
+    ugo_writes(inbox)
+    assert send("Too early.", seen_at=seen_at) == []
+    for text, more, cc in (("From a program.", {}, None), ("From a person.", {"personal": True}, UGO)):
+        inbox.wait(MINUTE)
+        assert send(text, **more) == [TICKET]
+        assert read_sent(inbox, text)[ANNA]["Cc"] == cc

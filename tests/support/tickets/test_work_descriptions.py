@@ -97,13 +97,13 @@ def test_a_merge_carries_the_description_to_the_renumbered_entry(engine, http, t
     assert read_in_portal(http, "A-1", ticket, stays) == [(stays, "1", "Read the log"), (stays, "2", DONE)]
 
 
-def test_a_move_carries_the_description_but_the_other_customer_does_not_read_it(http, clock, ticket):
+def test_a_description_stays_behind_when_the_ticket_goes_to_another_customer(http, clock, ticket):
     moved = http.post(f"/tickets/{ticket}/assign", json={"account": "B-1"}).json()["ticket"]
     clock.now += 60_000
     log(http, moved, "Read the log")
 
-    assert read_work(http, ticket) == [(0, None)]
-    assert read_work(http, moved) == [(30, DONE), (30, "Read the log")]
+    assert read_work(http, ticket) == [(0, DONE)]
+    assert read_work(http, moved) == [(30, None), (30, "Read the log")]
     assert read_in_portal(http, "B-1", ticket, moved) == [(moved, "2", "Read the log")]
     assert read_in_portal(http, "A-1", ticket, moved) == []
 

@@ -26,7 +26,12 @@ def reply_to_tickets(request: StaffRequest, incident: str) -> Response:
     }
     if not form.errors:
         with form.sending():
-            body = {"tickets": ticked, "texts": texts, "close": form.values.get("then") == "close"}
+            body = {
+                "tickets": ticked,
+                "texts": texts,
+                "personal": True,
+                "close": form.values.get("then") == "close",
+            }
             sent = request.support.call(
                 ANSWER_INCIDENT_TICKETS, body=body | {"seen_at": form.values.get("seen_at")}, key=form.key
             )

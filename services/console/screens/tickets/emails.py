@@ -8,6 +8,7 @@ from fastapi.responses import Response
 
 from garant.client.support.inbox import LIST_MESSAGES
 from garant.client.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
+from services.console.access.errors import SignInNeeded
 from services.console.pages.forms import name_choices
 from services.console.pages.paging import cut_page
 from services.console.people import Role
@@ -50,6 +51,8 @@ def show_sent(request: StaffRequest, email: str) -> Response:
 @SCREEN.post("/emails/sent/{email:path}/{decision}", Role.SUPPORT, Role.BILLING)
 def decide(request: StaffRequest, email: str, decision: Literal["resend", "give-up"]) -> Response:
     """Sends the email again, or notes that nobody has to look at it any more."""
+    if request.is_restricted and not email.startswith("ticket/"):  # such as an invoice
+        raise SignInNeeded
     with request.form.sending():
         request.support.call(RESEND_EMAIL if decision == "resend" else GIVE_UP_EMAIL, email)
         request.announce("emails")

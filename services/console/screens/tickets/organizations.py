@@ -60,7 +60,7 @@ def list_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Re
     )
 
 
-@SCREEN.post("/organizations", Role.SUPPORT)
+@SCREEN.post("/organizations", Role.SUPPORT, is_routine=False)
 def match_organizations(request: StaffRequest, q: str = "", start: int = 0) -> Response:
     """Saves the fields `account-ORGANIZATION`: that of one row, or all suggestions on a page."""
     form = request.form

@@ -89,8 +89,9 @@ def queue_email(
     `id` names what the email is about and is always the same for the same thing
     ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
     notification that it belongs to, if any. `quotes` is the number of the received email that it quotes.
-    Where several recipients get the same `shared` email, that one is sent, and `email` only gives the row its
-    recipient and a Message-ID of its own. Raises HeaderInjection, InvalidAddress.
+
+    With `shared`, the recipient of `email` is sent that email instead. Several recipients can thus get the
+    same bytes, although each row needs a Message-ID of its own. Raises HeaderInjection, InvalidAddress.
     """
     row = {
         "id": id,
@@ -231,9 +232,14 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
     if row.return_token is None and row.ticket is not None:
         # A reply may share its Message-ID with its copies, so only the report says whose email came back.
         is_copy = _columns.id.startswith("/copy/".join(row.id.rsplit("/reply/", 1)) + ".", autoescape=True)
-        copies = connection.execute(query.where(_columns.ticket == row.ticket, is_copy))
-        by_recipient = {(one.recipient or "").lower(): one for one in (row, *copies)}
-        row = next((by_recipient[one] for one in bounce.addresses if one in by_recipient), row)
+        copies = connection.execute(query.where(_columns.ticket == row.ticket, is_copy)).all()
+        by_recipient = {one.recipient and one.recipient.lower(): one for one in (row, *copies)}
+        if named := next((one for one in bounce.addresses if one in by_recipient), None):
+            row = by_recipient[named]
+        elif None in by_recipient:
+            row = by_recipient[None]  # it may be about the erased recipient, so it must not be kept
+        elif copies and b"\r\nCc: " in get_email(connection, row.id).data.partition(b"\r\n\r\n")[0]:
+            return str(row.id)  # the ticket shows the bounce, but no recipient's state is guessed
     report = hide_link_secrets(f"{bounce.status} {bounce.diagnostic}".strip())
     changes: dict[str, object] = {"reason": report}
     if not bounce.permanent:

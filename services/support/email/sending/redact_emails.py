@@ -21,9 +21,10 @@ _c = outgoing_emails.c
 
 
 def remove_quotes(connection: Connection, numbers: Collection[int]) -> set[str]:
-    """Remove the quotes of these received emails from our replies, and return the replies' Message-IDs."""
-    message_ids = set()
+    """Remove the quotes of these received emails from our replies, and return the replies' tickets."""
+    tickets: set[str] = set()
     for some in in_parts(numbers):
+        tickets.update(connection.scalars(select(_c.ticket).where(_c.quotes.in_(some))))
         for id in _list_stored(connection, _c.quotes.in_(some)):
             email = _read_email(connection, id)
             for part in email.walk():
@@ -32,8 +33,7 @@ def remove_quotes(connection: Connection, numbers: Collection[int]) -> set[str]:
                     text = _HTML_QUOTE.sub("", text) if kind == "html" else _cut_after_footer(text)
                     part.set_content(text, kind, cte="quoted-printable")
             _store_email(connection, id, email, quotes=None)
-            message_ids.add(str(email["Message-ID"]).strip())
-    return message_ids
+    return tickets
 
 
 def remove_addresses(connection: Connection, tickets: Collection[str], addresses: Collection[str]) -> None:
@@ -45,7 +45,8 @@ def remove_addresses(connection: Connection, tickets: Collection[str], addresses
             kept = [one for one in named if one.addr_spec.lower() not in addresses]
             if kept and len(kept) < len(named):
                 del email["Cc"]
-                email.replace_header("To", kept[0])
+                if kept[0] is not named[0]:  # writing a header again can damage a long name
+                    email.replace_header("To", kept[0])
                 if kept[1:]:
                     email["Cc"] = kept[1:]
                 _store_email(connection, id, email)

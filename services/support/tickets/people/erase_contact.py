@@ -156,7 +156,11 @@ def _erase(
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}
         to_staff = list_staff_emails(connection, threads)
         untold = _tickets_in_waiting(connection, to_staff) - threads
-        for ticket in sorted(threads | untold):
+        written_in = _tickets_with_emails_to(connection, its_addresses)
+        # Other people's tickets too, or a reply that is being written there could name or quote the person.
+        for ticket in sorted(
+            threads | untold | written_in | _tickets_of(connection, {*its_messages, *naming})
+        ):
             lock_name(connection, ticket)
         _announce_again(connection, untold)
         of_nobody = _messages_of_nobody(connection, threads)
@@ -169,6 +173,8 @@ def _erase(
             remove_people(connection, ticket, its_addresses)
         _empty_notes(connection, threads)
         erase_statements(connection, _accounts_with_subjects(connection, its_tickets))
+        written_in |= _tickets_with_emails_to(connection, its_addresses)  # while we waited for the locks
+        remove_addresses(connection, written_in, its_addresses)
         erased = ErasedContact(
             contact=contact,
             addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
@@ -235,13 +241,19 @@ def _tickets_of(connection: Connection, numbers: Iterable[int]) -> set[str]:
     return {row.ticket for row in select_in(connection, query, c.message, numbers)}
 
 
+def _tickets_with_emails_to(connection: Connection, its_addresses: list[str]) -> set[str]:
+    c = outgoing_emails.c
+    query = select(c.ticket).where(func.lower(c.recipient).in_(its_addresses), c.ticket.is_not(None))
+    return set(connection.scalars(query))
+
+
 def _empty_messages(connection: Connection, numbers: Iterable[int]) -> int:
     """Empty the emails, and remove their quotes from our replies; returns how many still held anything."""
     c, numbers = messages.c, set(numbers)
-    # The mailbox may have given us a copy of such a reply.
-    our_copies = select(c.message).where(c.state == "sent-by-us")
+    # Such a reply may have come back to us whole: as a copy from the mailbox, or inside a bounce.
+    our_copies = select(c.message).where(c.state.in_(("sent-by-us", "bounce")))
     quoting = remove_quotes(connection, numbers)
-    numbers.update(row.message for row in select_in(connection, our_copies, c.message_id, quoting))
+    numbers.update(row.message for row in select_in(connection, our_copies, c.ticket, quoting))
     columns = (c.message_id, c.sender, c.sender_name, c.subject, c.text)
     is_empty = and_(c.reason == ERASED, *(column.is_(None) for column in columns))
     emptied = dict.fromkeys(columns) | {c.reason: ERASED}
@@ -287,11 +299,8 @@ def _empty_sent_emails(
     threads: Iterable[str],
     to_staff: Iterable[Row[Any]],
 ) -> int:
-    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails.
-    Replies in other people's tickets stay, without the person in To or Cc."""
+    """Empty what we sent to the person, copies of it, and the emails `to_staff`; returns how many emails."""
     c = outgoing_emails.c
-    written_in = select(c.ticket).where(func.lower(c.recipient).in_(its_addresses), c.ticket.is_not(None))
-    remove_addresses(connection, set(connection.scalars(written_in)).difference(threads), its_addresses)
     # Invoices and status emails are filed under ids of their own. What is filed under a real contact stays
     # theirs, because the address may have been theirs at the time. But a reply that followed a Reply-To is
     # filed under the contact who asked.
