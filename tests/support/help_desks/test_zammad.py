@@ -224,7 +224,7 @@ def test_time_that_is_accounted_again_corrects_the_entry_and_keeps_its_date(http
     assert deliver(http, {"ticket": later, "article": article}) == ["WorkCorrected"]
     assert deliver(http, ANSWER) == []
     assert read_ticket(http)["work"] == [
-        {"entry": "zammad-105", "minutes": 40, "at": "2026-11-27T08:00:00.500Z"}
+        {"entry": "zammad-105", "minutes": 40, "at": "2026-11-27T08:00:00.500Z", "description": None}
     ]
 
 
