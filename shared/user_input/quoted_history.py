@@ -76,9 +76,11 @@ class _Section:
 
 
 class QuotedHistory:
-    """The emails of a ticket so far. Pass each one, the oldest first, to `remember` or to `fold`."""
+    """The emails of a ticket so far. Pass each one, the oldest first, to `remember` or to `fold`.
+    `letterhead` is the line that only the HTML of our emails begins with. It is ignored in quotes."""
 
-    def __init__(self, earlier: Iterable[str] = ()) -> None:
+    def __init__(self, earlier: Iterable[str] = (), letterhead: str = "") -> None:
+        self._letterhead = _read_keys(f"\n{letterhead}\n")[0]
         self._texts: set[tuple[str, bool]] = set()
         self._places: dict[str, tuple[_Section, int]] = {}
         self._subjects: dict[str, set[str]] = {}
@@ -87,13 +89,13 @@ class QuotedHistory:
 
     def remember(self, text: str) -> None:
         """Add an email that later ones may quote."""
-        self._index(_read_sections(text.split("\n")))
+        self._index(_read_sections(text.split("\n"), self._letterhead))
 
     def fold(self, text: str) -> list[Passage]:
         """Add an email, and return its passages in order. At least one of them is shown."""
         text = _EMBEDDED.sub(r"[image: \1]", text)
         lines = text.rstrip().split("\n")
-        sections, is_unmarked = _read_sections(lines), False
+        sections, is_unmarked = _read_sections(lines, self._letterhead), False
         folded: dict[int, bool] = {}
         for section in sections:
             # Where a quote is marked with ">", the lines without one are the sender's own.
@@ -106,6 +108,8 @@ class QuotedHistory:
             # So is a new subject above a known text, as when an alert about another server is forwarded.
             is_same = not section.subject or self._subjects.get(section.text, {""}) & {"", section.subject}
             folded |= dict.fromkeys(section.heading, is_repeated and bool(is_same))
+            # The question above an answer between two marked lines stays visible.
+            known -= {i for i, following in pairwise(quoted) if following > i + 1 and following in known}
             folded |= {n: i in known for i, n in enumerate(section.body)}
         self._index(sections)
         if all(folded.values()) or not any(folded.values()):
@@ -154,9 +158,9 @@ class QuotedHistory:
         return set(known), has_opening
 
 
-def read_new_text(text: str, earlier: Iterable[str]) -> str:
+def read_new_text(text: str, earlier: Iterable[str], letterhead: str = "") -> str:
     """What an email adds to the `earlier` emails of its ticket: its text without the folded passages."""
-    return join_passages(QuotedHistory(earlier).fold(text), is_folded=False)
+    return join_passages(QuotedHistory(earlier, letterhead).fold(text), is_folded=False)
 
 
 def join_passages(passages: Iterable[Passage], *, is_folded: bool) -> str:
@@ -173,13 +177,18 @@ def _has_line(place: tuple[_Section, int] | None, key: str) -> bool:
     return place is not None and place[0].text.startswith(key, place[1])
 
 
-def _read_sections(lines: list[str]) -> list[_Section]:
-    text = "\n".join(["", *(line.lstrip("> \t\xa0\ufeff").rstrip() for line in lines), ""])
+def _read_keys(text: str) -> list[str]:
+    """The lines of a text that begins with a line break, in the form in which they are compared."""
     compared = _SCANNED.sub(_unwrap_link, _ADDED.sub(lambda found: "\n" * found[0].count("\n"), text))
     compared = _HYPHEN.sub("", compared.replace("…", "..."))
     for character in _IGNORED:
         compared = compared.replace(character, "")
-    keys, sections = compared.split("\n")[1:], []
+    return compared.split("\n")[1:]
+
+
+def _read_sections(lines: list[str], letterhead: str) -> list[_Section]:
+    text = "\n".join(["", *(line.lstrip("> \t\xa0\ufeff").rstrip() for line in lines), ""])
+    keys, sections = [key if key != letterhead else "" for key in _read_keys(text)], []
     start = body = at = 0
     while found := _HEADING.search(text, at):
         end = body + text.count("\n", at, found.start())
@@ -201,6 +210,8 @@ def _list_passages(lines: list[str], folded: dict[int, bool], is_unmarked: bool)
     for n, line in enumerate(lines):
         flag = folded.get(n, flag and (is_unmarked or line[:1] == ">" or not line.strip()))
         flags.append(flag)
+    for n in reversed(range(len(lines) - 1)):  # an empty quoted line above a fold belongs to that fold
+        flags[n] |= flags[n + 1] and lines[n].strip() == ">"
     groups = [list(group) for _, group in groupby(range(len(lines)), flags.__getitem__)]
     for group, below in pairwise(groups):
         sizes = [len(lines[n]) for n in group if n in folded]

@@ -15,7 +15,7 @@ from garant.home import home_folder
 from shared.security.tokens import caller_token
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.test_incident_page import add_customer, read_emails
-from tests.console.test_tickets import find_ticket, read_ticket
+from tests.console.test_tickets import BRING_FILE, find_ticket, read_ticket
 from tests.waiting import eventually
 
 CLAIRE, LUC, NORA = "cave@customers.example", "luc.cave@customers.example", "nora.cave@customers.example"
@@ -82,7 +82,7 @@ def test_a_reply_stops_for_new_mail_reaches_everybody_and_leads_to_the_next_tick
 
     page.goto(f"/tickets/{ticket}")
     expect(page.locator("#reply")).to_contain_text("Équipe support")
-    page.get_by_label("Note pour les collègues").fill("Pas encore enregistrée.")
+    page.get_by_label("Note pour les collègues").evaluate(BRING_FILE, ["drop", "interne.txt", 1])
     page.get_by_label("Réponse à").fill("Voir https://aide.example/caisse")
     page.get_by_label("Ajouter quelqu’un en copie").fill("nora")
     send = page.get_by_role("button", name="Envoyer", exact=True)
@@ -100,11 +100,11 @@ def test_a_reply_stops_for_new_mail_reaches_everybody_and_leads_to_the_next_tick
     expect(page.get_by_text("Voici le ticket suivant.")).to_be_visible()
     assert page.url.rpartition("/")[2].startswith("T-")
     assert not page.url.endswith(ticket)
-    expect(page.get_by_label("Note pour les collègues")).to_have_value("")
+    expect(page.get_by_text("interne.txt")).to_have_count(0)
     page.keyboard.press("w")
     expect(page.get_by_label("Minutes")).to_be_focused()
     page.get_by_role("status").get_by_role("link", name=ticket).click()
-    expect(page.get_by_label("Note pour les collègues")).to_have_value("Pas encore enregistrée.")
+    expect(page.get_by_text("interne.txt")).to_be_visible()
     expect(page.get_by_label("Réponse à")).to_have_value("")
 
     for address in (CLAIRE, LUC, NORA):
@@ -118,10 +118,16 @@ def test_a_reply_stops_for_new_mail_reaches_everybody_and_leads_to_the_next_tick
 
 def test_work_gets_a_description_and_a_reminder_hides_the_ticket_until_the_customer_writes(page):
     ticket, subject, message_id = open_ticket()
-    SUPPORT.post(f"/tickets/{ticket}/response", {})
+    open_ticket()
     page.goto(f"/tickets/{ticket}")
+    page.get_by_label("Réponse à").fill("Nous regardons.")
+    page.get_by_role("button", name="Envoyer et garder ouvert").click()
+    expect(page.get_by_role("article").filter(has_text="Nous regardons.")).to_be_visible()
     page.get_by_label("Minutes").fill("20")
     page.get_by_label("Travail effectué").fill("Analyse des journaux")
+    page.get_by_label("Réponse à").fill("Nous avons trouvé.")
+    page.get_by_role("button", name="Envoyer", exact=True).click()
+    expect(page.get_by_text("n’est pas encore enregistrée")).to_be_visible()
     page.get_by_role("button", name="Saisir le travail").click()
     page.get_by_role("listitem").filter(has_text="Analyse des journaux").get_by_role("link").click()
     page.wait_for_url("**/work/1")

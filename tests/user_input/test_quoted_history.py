@@ -228,3 +228,18 @@ def test_a_forwarded_email_with_a_known_text_shows_its_new_subject():
     first = "See below.\n\n" + FIELDS.format("db1 is down") + REQUESTS
     assert "db2 is down" in read_new_text("And this.\n\n" + FIELDS.format("db2 is down") + REQUESTS, [first])
     assert read_new_text("Again.\n\n" + FIELDS.format("Fwd: db1 is down") + REQUESTS, [first]) == "Again."
+
+
+def test_our_letterhead_in_a_quote_is_folded_with_it():
+    quoted = "".join(f"> {line}\n" for line in ("Léman Sàrl", "", *REQUESTS.split("\n")))
+    text = f"Thanks.\n\nOn 3 May 2027 at 10:00, Support wrote:\n{quoted}"
+    assert read_new_text(text, [REQUESTS], "Léman Sàrl") == "Thanks."
+
+
+def test_each_inline_answer_keeps_its_question():
+    opening = "Hello,\nThank you for the picture.\nWe would like to reproduce it.\nTwo questions:"
+    first, second = REQUESTS.split("\n")
+    sent = f"{opening}\n{REQUESTS}\n\n{opening.upper()}"
+    text = "\n".join(f"> {line}".rstrip() for line in sent.split("\n"))
+    text = text.replace(first, f"{first}\nAttached.").replace(second, f"{second}\n4.2")
+    assert read_new_text(text, [sent]) == f"> {first}\nAttached.\n> {second}\n4.2"

@@ -120,7 +120,7 @@ class OwnEmail(Answer):
     passages: list[tuple[str, bool]] = Field(
         default=[],
         description="The parts of `text` in order, each with whether it only quotes earlier emails. Empty if "
-        "none does",
+        "`text` is to be shown as it is",
     )
 
 

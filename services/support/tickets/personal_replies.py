@@ -13,6 +13,7 @@ from services.support.email.sending.outbox import with_text
 from services.support.email.sending.packed_emails import read_emails
 from services.support.email.writing.render_email import Quote, RenderedEmail, render_personal_reply
 from services.support.email.writing.translations import format_instant
+from services.support.installation.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import local_zone
 from services.support.tables import messages, outgoing_emails, staff_signatures
@@ -63,5 +64,5 @@ def _read_new_text(connection: Connection, email: Row[Any]) -> str:
         connection, c.ticket == email.ticket, c.purpose != "copy", c.created_at <= email.ingested_at
     )
     earlier = [*received, *(with_text(one).text or "" for one in sent)]
-    text = read_new_text(email.text or "", earlier).strip()
+    text = read_new_text(email.text or "", earlier, read_profile(connection).company).strip()
     return text[:_MAX_QUOTE_LENGTH] + (" […]" if text[_MAX_QUOTE_LENGTH:] else "")

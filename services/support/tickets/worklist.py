@@ -17,7 +17,7 @@ from services.support.subscriptions.accepted_terms import accepted_terms
 from services.support.subscriptions.plans import is_always_promised
 from services.support.subscriptions.remaining_quota import list_remaining_quotas, read_quota_promises
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
-from services.support.tickets.people.recipient import BY_CUSTOMER
+from services.support.tickets.people.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.reminders import is_set_aside
 from services.support.tickets.ticket_events import is_from_help_desk
 from services.support.tickets.ticket_queries import TicketRow, ticket_at
@@ -70,7 +70,8 @@ def find_next_ticket(connection: Connection, now: int, person: str | None, after
         for row in (one.row for one in group if one.assignee in (None, person)):
             if row.ticket == after or is_from_help_desk(row.origin) or not _needs_reply(connection, row):
                 continue
-            if all(one.person == person for one in list_viewers(connection, row.ticket, now)):
+            is_free = all(one.person == person for one in list_viewers(connection, row.ticket, now))
+            if is_free and find_recipient(connection, row):  # without one, it would be next after every reply
                 return ticket_at(row, now)
     return None
 

@@ -3,7 +3,7 @@
 import pytest
 
 from garant.time import DAY, HOUR, MINUTE, parse_instant
-from tests.support.helper import Inbox, add_customers, email, set_deadline, support_settings
+from tests.support.helper import Inbox, add_customers, email, open_ticket, set_deadline, support_settings
 
 BEA, MAX = {"Garant-Author": "bea"}, {"Garant-Author": "max"}
 MONDAY_NOON, WEDNESDAY = "2026-11-30T11:00:00.000Z", "2026-12-01T23:00:00.000Z"
@@ -138,3 +138,7 @@ def test_the_next_ticket_is_the_most_pressing_one_that_needs_a_reply_and_is_free
     http.post("/tickets/T-000004/withdraw", json={})
     customer_writes(inbox)
     assert find_next() == TICKET
+    http.delete("/contacts/C-1")
+    inbox.wait(MINUTE)
+    open_ticket(http)  # nobody can be written to
+    assert find_next() is None

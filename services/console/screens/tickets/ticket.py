@@ -82,7 +82,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         "ticket.html",
         ticket=details,
         address=_address(ticket),
-        timeline=read_timeline(details),
+        timeline=read_timeline(details, letterhead=request.profile.company),
         pictures=PICTURES,
         templates=reply_form.fill_templates(request, details),
         signature=call_if_offered(request.support, GET_SIGNATURE, request.person.id),
@@ -169,7 +169,8 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
 def reply(request: StaffRequest, ticket: str) -> Response:
     """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open. A new
     severity is recorded after the response, which is thus judged by the deadline that the customer had.
-    Then the next ticket that needs a reply opens."""
+    Then the next ticket that needs a reply opens, unless this one is kept open, or a time entry or a note
+    was typed and not saved."""
     text, copies_to = request.form.text("text", 100_000), reply_form.read_copies(request)
     severity = request.form.values.get("next_severity") and request.form.choice("next_severity", SEVERITIES)
     details = request.support.call(GET_TICKET, ticket)
@@ -191,7 +192,10 @@ def reply(request: StaffRequest, ticket: str) -> Response:
             if request.form.values.get("then") == "close":
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
             request.announce("tickets", ticket)
-            if following := call_if_offered(request.support, GET_NEXT_TICKET, after=ticket):
+            if any(request.form.values.get(one, "").strip() for one in ("minutes", "description", "note")):
+                return request.redirect(_address(ticket), request.locale.text("reply_sent_rest_not"))
+            is_done = "keep_open" not in answer
+            if is_done and (following := call_if_offered(request.support, GET_NEXT_TICKET, after=ticket)):
                 return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
             return request.redirect(_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)

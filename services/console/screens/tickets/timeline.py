@@ -59,14 +59,15 @@ class Entry(Struct, frozen=True):
 
 
 @takes_json
-def read_timeline(ticket: TicketDetails) -> list[Entry]:
-    """The entries of a ticket as support's API gives it, the oldest first."""
-    entries = [*_received(ticket), *_sent(ticket), *_notes(ticket), *_changes(ticket)]
+def read_timeline(ticket: TicketDetails, letterhead: str = "") -> list[Entry]:
+    """The entries of a ticket as support's API gives it, the oldest first. `letterhead` is the vendor's name,
+    which customers quote from the top of our emails."""
+    entries = [*_received(ticket, letterhead), *_sent(ticket), *_notes(ticket), *_changes(ticket)]
     return sorted(entries, key=lambda entry: (entry.at, entry.name == "copy"))  # copies below their reply
 
 
-def _received(ticket: TicketDetails) -> Iterator[Entry]:
-    history = QuotedHistory()
+def _received(ticket: TicketDetails, letterhead: str) -> Iterator[Entry]:
+    history = QuotedHistory(letterhead=letterhead)
     sent = sorted(ticket.emails, key=lambda email: email.created_at, reverse=True)
     for email in sorted(ticket.messages, key=lambda email: email.received_at):
         if email.state in _HIDDEN:

@@ -108,10 +108,11 @@ def render_personal_reply(
     text: str, language: Language, ticket: str, sender: str, quote: Quote | None
 ) -> RenderedEmail:
     """Render a reply like `render_reply`, but with links in its HTML, and with the `quote` at its end."""
-    values = {"ticket": ticket, "sender": sender}
-    text = text.strip("\n") + FOOTER_MARK + _fill_template("reply", language, values).strip()
+    text, footer = text.strip("\n"), _fill_template("reply", language, {"ticket": ticket, "sender": sender})
     html_values: dict[str, Any] = {"language": language, "subject": ticket, "has_links": True}
     html_values["blocks"] = [Block(lines=part.split("\n")) for part in text.split("\n\n")]
+    html_values["footer"] = Block(lines=footer.strip().split("\n"))
+    text += FOOTER_MARK + footer.strip()
     if quote is not None:
         values = {"time": quote.time, "name": sanitize_header(quote.name, 100)}
         intro, lines = _fill_template("reply-quote", language, values).strip(), quote.text.splitlines()

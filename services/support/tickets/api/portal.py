@@ -82,7 +82,9 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
         with read_transaction(engine) as connection:
             row = _get_own_ticket(connection, account, ticket)
             shared = list_shared_emails(connection, settings, row)
-            history = QuotedHistory(_read_acknowledgements(connection, row.ticket))
+            history = QuotedHistory(
+                _read_acknowledgements(connection, row.ticket), read_profile(connection).company
+            )
             values = _describe_tickets(connection, account, [row])[0] | {
                 "emails": [_read_email(connection, one, history) for one in shared[-_EMAILS_MOST:]],
                 "tag": f"[{row.ticket}]" if ticket_ids_in(f"[{row.ticket}]") else None,
@@ -176,5 +178,5 @@ def _read_email(connection: Connection, shared: SharedEmail, history: QuotedHist
         author=author,
         text=text or "",
         attachments=attachments,
-        passages=list(passages) if len(passages) > 1 else [],
+        passages=list(passages) if passages != [((text or "").rstrip(), False)] else [],
     )
