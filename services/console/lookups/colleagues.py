@@ -3,19 +3,29 @@ when that person uses the console."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from garant.client import RequestRefused, ServiceClient
 from garant.client.support.contacts import GET_CONTACT
-from garant.client.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
+from garant.client.support.staff import LIST_STAFF, PUT_STAFF_MEMBER, StaffMember
 from garant.client.tokens import TokenMissing
 from services.console.people import LOCAL_PEOPLE, Person
 
 
-def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -> dict[str, str]:
+def read_colleagues(
+    support: ServiceClient,
+    person: Person,
+    *,
+    is_local: bool,
+    list_staff: Callable[[], list[StaffMember]] | None = None,
+) -> dict[str, str]:
     """Everybody's name by staff id, `person` included. `is_local`: one signs in without a password, so
-    that everybody is known from the start. Where support is away only these are."""
+    that everybody is known from the start. Where support is away only these are. `list_staff` replaces
+    the request to support."""
     names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
-        names |= {one.person: one.name for one in support.call(LIST_STAFF)}
+        staff = list_staff() if list_staff else support.call(LIST_STAFF)
+        names |= {one.person: one.name for one in staff}
         if names.get(person.id) != person.name:
             support.call(PUT_STAFF_MEMBER, person.id, body={"name": person.name})
     except (RequestRefused, TokenMissing):

@@ -21,6 +21,7 @@ from garant.client.author import CONTACT_PREFIX
 from garant.client.billing.subscriptions import GET_REGION, RegionResponse
 from garant.client.support.contacts import NO_CUSTOMER
 from garant.client.support.profile import GET_SEVERITIES, Brand, Profile, SeverityTexts
+from garant.client.support.staff import LIST_STAFF, StaffMember
 from garant.time import parse_instant
 from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.sessions import Session, Sessions
@@ -121,7 +122,13 @@ class RequestContext(PageContext):
     @cached_property
     def colleagues(self) -> dict[str, str]:
         """The names of staff, by the ids that services answer with. Templates have `colleague(id)`."""
-        return read_colleagues(self.support, self.person, is_local=not self.console.settings.oidc_issuer)
+        is_local = not self.console.settings.oidc_issuer
+        return read_colleagues(self.support, self.person, is_local=is_local, list_staff=lambda: self.staff)
+
+    @cached_property
+    def staff(self) -> list[StaffMember]:
+        """The staff whom support knows, with their roles."""
+        return self.support.call(LIST_STAFF)
 
     @cached_property
     def customers(self) -> Customers:

@@ -14,7 +14,6 @@ from garant.client.billing.credits import GET_CREDIT, CreditRecordResponse
 from garant.client.billing.subscriptions import GET_SUBSCRIPTION, SubscriptionResponse
 from garant.client.status.account_month import GET_TICKET_CHANGES
 from garant.client.support.contacts import ADD_DOMAIN, NO_CUSTOMER
-from garant.client.support.staff import LIST_STAFF
 from garant.client.support.tickets import (
     ADD_NOTE,
     ADD_SENDER_AS_CONTACT,
@@ -382,7 +381,7 @@ def _list_people(request: RequestContext) -> list[tuple[str, str]]:
     """Who may take care of a ticket: oneself first, then nobody, then colleagues who can answer."""
     me = request.person.id
     roles = {one.id: list[str](one.roles) for one in LOCAL_PEOPLE if request.person in LOCAL_PEOPLE}
-    roles |= {one.person: one.roles for one in request.support.call(LIST_STAFF) if one.roles is not None}
+    roles |= {one.person: one.roles for one in request.staff if one.roles is not None}
     left_out = {me, *(id for id in roles if Role.SUPPORT not in roles[id])}
     others = sorted((name, id) for id, name in request.colleagues.items() if id not in left_out)
     return [
