@@ -254,5 +254,5 @@ def test_the_console_lists_all_of_many_emails_that_mention_the_person(
     sign_in(visitor)
     form = {"form": form_token(visitor.get("/customers/people/erase").text)}
     answer = visitor.post("/customers/A-1/contacts/C-1/erase", data=form)
-    assert ", ".join(map(str, numbers)) in answer.text
+    assert ", ".join(f'<a href="/tickets/quarantine/{one}">{one}</a>' for one in numbers) in answer.text
     assert NOTICE_COOKIE not in answer.cookies  # a cookie would be too small for the list
