@@ -122,11 +122,7 @@ def send_incident_reply(
         raise InvalidRequest(f"ticket {ticket} was withdrawn or moved, or is answered in a help desk")
     if reply.seen_at and _has_colleague_answered(connection, row, reply.seen_at):
         raise InvalidRequest(f"a colleague has answered ticket {ticket} meanwhile")
-    m = messages.c
-    is_newer = (
-        (m.ticket == ticket) & (m.state == "joined") & ~m.is_note & (m.ingested_at > (reply.seen_at or 0))
-    )
-    if reply.seen_at and connection.scalar(select(m.message).where(is_newer).limit(1)):
+    if reply.seen_at and _has_customer_written(connection, ticket, reply.seen_at):
         raise InvalidRequest(f"the customer has written in ticket {ticket} meanwhile")
     text = reply.texts.get(row.language) or next(iter(reply.texts.values()))
     own_key = key and sha256(f"{key} {ticket} {text}".encode()).hexdigest()
@@ -146,3 +142,12 @@ def _has_colleague_answered(connection: Connection, ticket: Row[Any], since: int
     if authors := set(connection.scalars(replies)):
         return authors != {current_author()}
     return bool(ticket.responded_at and ticket.responded_at > since)
+
+
+def _has_customer_written(connection: Connection, ticket: str, since: int) -> bool:
+    """Whether an email from the customer has joined the ticket after `since` (ms)."""
+    m = messages.c
+    newer = select(m.message).where(
+        m.ticket == ticket, m.state == "joined", ~m.is_note, m.ingested_at > since
+    )
+    return connection.scalar(newer.limit(1)) is not None

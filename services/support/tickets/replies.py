@@ -113,7 +113,14 @@ def queue_reply(
     )
     for recipient, purpose, key in ((to, _PURPOSE, email_key), *copies):
         if not queue_ticket_email(
-            *(connection, settings, row, recipient, purpose, rendered, clock, key),
+            connection,
+            settings,
+            row,
+            recipient,
+            purpose,
+            rendered,
+            clock,
+            key,
             attachments=attachments,
             quotes=quotes,
             shared=shared,

@@ -54,19 +54,16 @@ def read_ticket_groups(
     connection: Connection, now: int, person: str | None, limit: int
 ) -> dict[str, TicketGroup]:
     """The tickets of `read_open_tickets` by `group_tickets`, and of each group the first `limit`."""
-    waiting, answered = ([TicketRow(row, now) for row in rows] for rows in _read_open_rows(connection, now))
     return {
         name: TicketGroup(first=[ticket_at(one.row, now) for one in group[:limit]], count=len(group))
-        for name, group in group_tickets(waiting, answered, person).items()
+        for name, group in _group_open_rows(connection, now, person).items()
     }
 
 
 def find_next_ticket(connection: Connection, now: int, person: str | None, after: str) -> Ticket | None:
-    """The first ticket in the order of `group_tickets` that `person` should answer after the ticket `after`.
-    Tickets that a colleague is assigned to or is looking at are skipped, so two people get different
-    ones."""
-    waiting, answered = ([TicketRow(row, now) for row in rows] for rows in _read_open_rows(connection, now))
-    for group in group_tickets(waiting, answered, person).values():
+    """The most pressing ticket, other than `after`, that needs a reply from `person`. It skips tickets that a
+    colleague is assigned to or is looking at, so that two people are not sent to the same ticket."""
+    for group in _group_open_rows(connection, now, person).values():
         for row in (one.row for one in group if one.assignee in (None, person)):
             if row.ticket == after or is_from_help_desk(row.origin) or not _needs_reply(connection, row):
                 continue
@@ -89,6 +86,11 @@ def _needs_reply(connection: Connection, ticket: Row[Any]) -> bool:
     return bool(by_customer > max(ticket.responded_at, *by_staff))
 
 
+def _group_open_rows(connection: Connection, now: int, person: str | None) -> dict[str, list[TicketRow]]:
+    waiting, answered = ([TicketRow(row, now) for row in rows] for rows in _read_open_rows(connection, now))
+    return group_tickets(waiting, answered, person)
+
+
 def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]], Sequence[Row[Any]]]:
     """Those without a first response, and the others."""
     at_risk = or_(
@@ -100,9 +102,8 @@ def _read_open_rows(connection: Connection, now: int) -> tuple[Sequence[Row[Any]
     due_first = (urgent_first, tickets.c.due_at.is_(None), tickets.c.due_at, resolution_due)
     answered_first = (resolution_urgent, tickets.c.waiting_for_customer, resolution_due)
     in_view = ~is_set_aside(now)
-    return _list(connection, _UNANSWERED & in_view, *due_first), _list(
-        connection, _ANSWERED & in_view, *answered_first
-    )
+    waiting = _list(connection, _UNANSWERED & in_view, *due_first)
+    return waiting, _list(connection, _ANSWERED & in_view, *answered_first)
 
 
 def _is_undelivered(now: int) -> ColumnElement[bool]:

@@ -104,7 +104,7 @@ def show(request: StaffRequest, ticket: str, answered: str = "") -> Response:
         other_tickets=others() or [],
         **_link_back(request, answered),
     )
-    if answered and request.request.method == "GET":
+    if answered:
         # No text or file of the answered ticket may stay in a form, and drafts are kept by the plain address.
         response.headers.update({"HX-Reswap": "outerHTML show:window:top", "HX-Push-Url": _address(ticket)})
     return response
@@ -182,7 +182,7 @@ def reply(request: StaffRequest, ticket: str) -> Response:
             }
             if request.form.values.get("then") == "keep":
                 answer["keep_open"] = True
-            if _is_current_support(details):
+            if "remind_at" in dict(details):  # an older support service lacks both fields
                 answer["personal"] = True
             request.support.call(RESPOND, ticket, body=answer, key=request.form.key)
             reply_form.remember_copies(request, ticket, copies_to)
@@ -198,11 +198,6 @@ def reply(request: StaffRequest, ticket: str) -> Response:
                 return request.redirect(f"{_address(following.ticket)}?answered={quote_path(ticket)}")
             return request.redirect(_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)
-
-
-def _is_current_support(ticket: Ticket) -> bool:
-    """Whether the support service knows personal replies. During an upgrade it may still be an older one."""
-    return "remind_at" in dict(ticket)
 
 
 @SCREEN.post("/{ticket}/reminder", Role.SUPPORT)

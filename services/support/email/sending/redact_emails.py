@@ -10,7 +10,8 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, select, update
 
-from services.support.email.sending.packed_emails import read_emails, unpack_emails
+from services.support.email.sending.outbox import get_email
+from services.support.email.sending.packed_emails import unpack_emails
 from services.support.email.writing.render_email import FOOTER_MARK
 from services.support.tables import outgoing_emails
 from shared.database.long_lists import in_parts
@@ -62,8 +63,7 @@ def _list_stored(connection: Connection, *which: ColumnElement[bool]) -> list[st
 
 
 def _read_email(connection: Connection, id: str) -> EmailMessage:
-    (row,) = read_emails(connection, _c.id == id)
-    return message_from_bytes(row.data, policy=_POLICY)
+    return message_from_bytes(get_email(connection, id).data, policy=_POLICY)
 
 
 def _store_email(connection: Connection, id: str, email: EmailMessage, **values: Any) -> None:

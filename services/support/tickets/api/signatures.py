@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
-from fastapi import APIRouter, Path
+from fastapi import APIRouter
 from sqlalchemy import Engine
 
-from garant.client.support.fields import StaffId
 from garant.client.support.tickets import Signature
+from services.support.installation.staff.api import StaffPath
 from services.support.tables import staff_signatures
 from services.support.tickets.personal_replies import read_signature
 from shared.database import read_transaction, upsert, write_transaction
 from shared.requests.support.tickets import PutSignature
-
-StaffPath = Annotated[StaffId, Path()]
 
 
 def signature_routes(engine: Engine) -> APIRouter:

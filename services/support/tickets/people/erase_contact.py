@@ -48,7 +48,7 @@ from services.support.tickets.people.participant_choices import remove_people
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.staff_emails import list_staff_emails
 from services.support.tickets.ticket_events import email_origin, follow_move
-from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database import Clock, lock_name, lock_names, read_transaction, write_transaction
 from shared.database.erasure import address_pattern, count_mentions, overwrite_free_pages
 from shared.database.long_lists import in_parts, select_in
 
@@ -158,10 +158,9 @@ def _erase(
         untold = _tickets_in_waiting(connection, to_staff) - threads
         written_in = _tickets_with_emails_to(connection, its_addresses)
         # Other people's tickets too, or a reply that is being written there could name or quote the person.
-        for ticket in sorted(
-            threads | untold | written_in | _tickets_of(connection, {*its_messages, *naming})
-        ):
-            lock_name(connection, ticket)
+        lock_names(
+            connection, threads | untold | written_in | _tickets_of(connection, {*its_messages, *naming})
+        )
         _announce_again(connection, untold)
         of_nobody = _messages_of_nobody(connection, threads)
         from_strangers = {number for number, state in of_nobody.items() if state in BY_CUSTOMER}
