@@ -20,8 +20,8 @@ def read_colleagues(
     list_staff: Callable[[], list[StaffMember]] | None = None,
 ) -> dict[str, str]:
     """Everybody's name by staff id, `person` included. `is_local`: one signs in without a password, so
-    that everybody is known from the start. Where support is away only these are. `list_staff` replaces
-    the request to support."""
+    that everybody is known from the start. Where support is away only these are. A caller that also needs
+    the list of staff passes `list_staff`, so that support is asked only once."""
     names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
         staff = list_staff() if list_staff else support.call(LIST_STAFF)

@@ -49,7 +49,7 @@ def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list
 
 def count_tickets(connection: Connection, person: str | None, now: int) -> TicketCounts:
     """How many tickets are open at `now` (ms), and how many of them are `person`'s (a staff id), late, or
-    waiting for the customer. Those that are set aside count only as such."""
+    waiting for the customer. Tickets that a reminder hides are counted only in `set_aside`."""
     aside = is_set_aside(now)
     open_tickets = select(
         func.count().filter(~aside).label("open"),

@@ -53,8 +53,8 @@ def write_personal_reply(
 
 
 def _read_new_text(connection: Connection, email: Row[Any]) -> str:
-    """What a received email adds to its ticket, cut where it is very long. It is empty if an earlier email
-    was erased, because a quote of that one would pass for new text."""
+    """The new text of a received email, shortened if it is very long. The result is empty if an earlier email
+    of the ticket was erased, because quotes of the erased text could no longer be recognised."""
     m, c = messages.c, outgoing_emails.c
     before = (m.ticket == email.ticket) & (m.message < email.message)
     received = connection.scalars(select(m.text).where(before, m.state.in_((*BY_CUSTOMER, "staff")))).all()

@@ -40,8 +40,8 @@ def answer_ticket(
     is_personal: bool = False,
 ) -> bool:
     """Email `text` with the attachments to the person who asked and record the response; returns whether
-    there was anything new. Each address in `copies_to` gets the same in an email of its own; by default
-    those in the ticket who get replies. For `is_personal`, see `queue_reply`.
+    there was anything new. The addresses in `copies_to` get the reply too; by default, those in the
+    ticket who get replies. Each gets a separate email, unless the reply `is_personal` (see `queue_reply`).
 
     The response counts from now: the email is in the outbox, and the customer does not wait for a person
     while our relay is away. An email that is stuck, is refused or bounces is on the work list; the response

@@ -173,7 +173,8 @@ def opening_note(ticket: str) -> str:
 
 
 def note_customer_message(connection: Connection, ticket: str) -> None:
-    """The ticket waits for us again, which ends a reminder: the customer wrote, or it was handed over."""
+    """Mark the ticket as waiting for staff, and remove its reminder. A customer's email or a handover causes
+    this."""
     update_ticket(connection, ticket, waiting_for_customer=False, remind_at=None)
 
 

@@ -60,8 +60,8 @@ def read_copies(request: RequestContext) -> list[str]:
 
 
 def list_ticked_copies(request: RequestContext, details: TicketDetails) -> set[str]:
-    """The addresses whose boxes are ticked. A refused form keeps the person's choices, and gets those whom a
-    new email has brought in."""
+    """The addresses whose boxes are ticked. If the form was refused, the person's choices are kept, and
+    people whom a new email has put in copy are ticked too."""
     return (
         set(details.copies_to)
         .difference(_read_boxes(request, "ticked-"))

@@ -36,8 +36,10 @@ class Entry(Struct, frozen=True):
     """Something that happened at `at` (ms).
 
     `received`, `sent`, `automatic` (written by a program) and `staff` (by staff, in their mail program) are
-    emails. The `passages` of one that came in each say whether they are folded. `text` joins those that are
-    shown, and `quoted` the folded ones, which repeat earlier emails. `note` is for staff only. Support's API
+    emails. A received email is split into `passages`, each with whether it is folded. `text` joins the shown
+    passages, and `quoted` joins the folded ones, which repeat earlier emails.
+
+    `note` is for staff only. Support's API
     has each under `source` and `id`. `change` is what staff did: `name` is that of the event, and `value`
     what it changed to. `is_note`: an email that is internal.
     """

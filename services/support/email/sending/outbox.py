@@ -90,8 +90,10 @@ def queue_email(
     ("ticket/T-000017/reply/..."). `contact` is the person whose data it holds, and `notification` the
     notification that it belongs to, if any. `quotes` is the number of the received email that it quotes.
 
-    With `shared`, the recipient of `email` is sent that email instead. Several recipients can thus get the
-    same bytes, although each row needs a Message-ID of its own. Raises HeaderInjection, InvalidAddress.
+    If `shared` is given, it is sent in place of `email`, which then only supplies the recipient, the time and
+    the row's unique Message-ID. That lets several recipients get the same bytes.
+
+    Raises HeaderInjection, InvalidAddress.
     """
     row = {
         "id": id,

@@ -44,7 +44,7 @@ class RenderedEmail(Struct, frozen=True):
 
 
 class Quote(Struct, frozen=True):
-    """The `text` that a reply quotes: `name` wrote it at `time`, which is worded already."""
+    """A quote in a reply: its author's name, its time in the reader's language, and its text."""
 
     name: str
     time: str
