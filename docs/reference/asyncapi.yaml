@@ -2890,7 +2890,8 @@ components:
         `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
         credit was settled. It is missing where billing has offset two credits, and in events of release 0.1.0.
         `settlement` is the id of the settlement, and is set only if that id differs from `document`. `decision`
-        is set if staff undid a settlement.
+        is set if staff undid a settlement. `document_date` is the date on another billing system's document, if
+        billing was told.
       type: object
       properties:
         type:
@@ -2972,6 +2973,12 @@ components:
           - reason
           - author
           - at
+          default: null
+        document_date:
+          type:
+          - string
+          - 'null'
+          format: date
           default: null
       required:
       - type

@@ -71,7 +71,8 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     `document` is the number of the invoice or credit note, or the reference of a payment. `by` says how the
     credit was settled. It is missing where billing has offset two credits, and in events of release 0.1.0.
     `settlement` is the id of the settlement, and is set only if that id differs from `document`. `decision`
-    is set if staff undid a settlement.
+    is set if staff undid a settlement. `document_date` is the date on another billing system's document, if
+    billing was told.
     """
 
     account: Id
@@ -83,6 +84,7 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     by: SettledBy | None = None
     settlement: Annotated[str, Meta(max_length=600)] | None = None
     decision: CreditDecision | None = None
+    document_date: date | None = None
 
 
 BillingEvent = CreditApproved | CreditSettled

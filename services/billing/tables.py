@@ -447,6 +447,10 @@ ledger_entries = Table(
     Column("note", Text),
     Column("document", String(200)),
     author_column(),
+    Column("purpose", String(20)),
+    Column("credit_note", Text),
+    Column("declined_revision", Integer),
+    Column("document_date", Date),
     UniqueConstraint("journal_partition", "journal_offset", "journal_index", name="one_entry_per_record"),
     UniqueConstraint("credit", "revision", name="one_entry_per_revision"),
     UniqueConstraint("subscription", "settlement_key", name="one_settlement_per_key"),
@@ -594,8 +598,9 @@ credit_events = Table(
     Column("recorded_at", _INSTANT, nullable=False),
     Column("idempotency_key", String(200)),
     Column("event", Text, nullable=False),
+    Column("author", String(200)),
 )
-"""What other billing systems learn about credits, as JSON."""
+"""What other billing systems learn about credits, as JSON. `author` is who caused the event, if anybody."""
 
 credit_outbox = Table(
     "credit_outbox",
@@ -662,6 +667,14 @@ batch_lines = Table(
 )
 """The credits of batches, each with a frozen `amount` and the `number` of its credit note. `state` is open,
 settled or cancelled. The first line of a batch has the `options` of its last download, as JSON."""
+
+country_taxes = Table(
+    "country_taxes",
+    metadata,
+    Column("country", String(2), primary_key=True),
+    Column("tax", Text, nullable=False),
+)
+"""For the files of batches: what the other billing system calls the tax rate of each customer's country."""
 
 credit_links = Table(
     "credit_links",

@@ -13,6 +13,7 @@ import structlog
 from msgspec import Struct
 from sqlalchemy import Engine, select
 
+from garant.client.author import AUTHOR_LENGTH
 from garant.errors import OperatorError
 from garant.events import BillingEvent, Event
 from garant.events.codec import Undecodable
@@ -27,6 +28,7 @@ from shared.kafka.blocking_reader import (
     open_reader,
     read_topic,
 )
+from shared.kafka.cloudevents import AUTHOR
 from shared.kafka.open_transactions import find_open_transactions
 from shared.settings import KafkaSettings
 from shared.topics import Topic
@@ -54,6 +56,7 @@ class PublishedEvent(Struct, frozen=True):
     appended_at: int
     value: bytes
     event: Event | BillingEvent
+    author: str | None = None
 
 
 def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0) -> Iterator[PublishedEvent]:
@@ -72,7 +75,8 @@ def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0)
                 recorded_at = parse_instant(record.headers.get("ce_time", ""))
             except (ValueError, Undecodable):
                 continue  # published by something else
-            yield PublishedEvent(origin.offset, recorded_at, record.timestamp_ms, record.value or b"", event)
+            value, author = record.value or b"", record.headers.get(AUTHOR, "")[:AUTHOR_LENGTH] or None
+            yield PublishedEvent(origin.offset, recorded_at, record.timestamp_ms, value, event, author)
 
 
 def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLookup) -> None:

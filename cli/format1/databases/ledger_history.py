@@ -60,4 +60,5 @@ def close_price_changes(connection: Connection) -> None:
                 key = f"waiver/{period}/format-1"
                 note = ("waived: " if change.amount > 0 else NOT_OWED) + _PRICE_NOTE
                 entry = {"kind": "settlement", "settlement_key": key, "note": note}
+                entry["purpose"] = "payment" if change.amount > 0 else "not-owed"
                 record_use(connection, now, key, credit, change.amount, **entry)

@@ -94,6 +94,7 @@ class LedgerEntryResponse(Answer):
     is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
     credit_note: str | None = Field(default=None, description="The number of Garant's own credit note")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
+    document_date: date | None = Field(default=None, description="The date on `document`, if it is known")
 
 
 class HeldCreditResponse(Answer):

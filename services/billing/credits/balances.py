@@ -12,11 +12,14 @@ from datetime import date
 from typing import Literal, NamedTuple
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from garant.choices import CreditStatus
 from garant.money import Amount
 from garant.time import Instant
+from services.billing.credits.purposes import OFFSET_NOTE as OFFSET_NOTE
+from services.billing.credits.purposes import RESTORED as RESTORED
+from services.billing.credits.purposes import Purpose, infer_purpose
 
 EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
 """What a ledger entry records:
@@ -42,14 +45,8 @@ DECLINE = "decline"
 """The `kind` of a `CreditDecision` that declines a credit, or takes that back."""
 PRICE = "price"
 """The `cause` of ledger entries that settle a price change, not an SLA credit (see price_settlement.py)."""
-RESTORED = "restored/"
-"""The prefix of the idempotency keys that a database restore generates when it recreates a settlement or a
-release whose original key is lost."""
 UNDONE = "undone/"
 """The entry that undoes a settlement by hand has that settlement's key after this prefix."""
-OFFSET_NOTE = "offset against other credits of the subscription"
-"""The `note` of the settlements that offset a negative credit against another credit of the same
-subscription."""
 
 
 class LedgerEntry(Struct, frozen=True):
@@ -94,6 +91,19 @@ class LedgerEntry(Struct, frozen=True):
     settlement_key: str | None = None
     decline_reason: str | None = None
     """Set if this write-off changes how much is declined. It is empty if the decline is taken back."""
+    purpose: Purpose | None = None
+    """What a settlement or a write-off is for. Other entries have None."""
+    credit_note: str | None = None
+    """The number of Garant's own credit note that settled the amount."""
+    declined_revision: int | None = None
+    """The last revision that the credit had when this entry changed how much of it is declined."""
+    document_date: date | None = None
+    """The date on the other billing system's `document`, if billing was told."""
+
+    def __post_init__(self) -> None:
+        if self.purpose is None and self.kind in ("settlement", "write-off"):
+            for name, value in infer_purpose(self.settlement_key or "", self.note or "").items():
+                force_setattr(self, name, value)
 
     @property
     def is_undo(self) -> bool:
@@ -101,15 +111,7 @@ class LedgerEntry(Struct, frozen=True):
 
     @property
     def is_offset(self) -> bool:
-        return self.note == OFFSET_NOTE
-
-    @property
-    def credit_note(self) -> str | None:
-        """The number of Garant's own credit note that settled the amount. Only `note` has that number, and
-        the key distinguishes such a note from a reason that staff have typed."""
-        before, _, number = (self.note or "").partition("credit note ")
-        is_own = not before and (self.settlement_key or "").startswith((f"{number}/", RESTORED))
-        return number if is_own and number else None
+        return self.purpose == "offset"
 
     @property
     def undo_reason(self) -> str | None:
@@ -227,9 +229,14 @@ class CreditBalance(Struct, frozen=True):
         return self.held_amount > 0 or self.review is not None
 
     @property
-    def is_declined(self) -> bool:
+    def is_unpromised_write_off(self) -> bool:
         """Whether staff wrote the credit off because the vendor never promised it."""
         return self.review == "unpromised" and self.written_off > 0
+
+    @property
+    def is_declined(self) -> bool:
+        """The earlier name of `is_unpromised_write_off`. It says nothing about `declined`."""
+        return self.is_unpromised_write_off
 
     @property
     def held(self) -> bool:
@@ -270,7 +277,7 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
             raise ValueError(f"ledger entry {entry.sequence} uses {entry.credit}, which was never booked")
         elif entry.decline_reason is not None:
             left, why = Amount(before.declined - entry.amount), entry.decline_reason or None
-            revision = int(str(entry.settlement_key).rpartition("/")[2])
+            revision = entry.declined_revision or 0
             balances[key] = replace(before, declined=left, decline_reason=why, declined_revision=revision)
         elif entry.kind == "write-off":
             balances[key] = replace(before, written_off=Amount(before.written_off - entry.amount))

@@ -3,6 +3,7 @@ restore brings the lines back."""
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Any
 
 from sqlalchemy import Connection, Row, insert, literal_column, select, update
@@ -15,6 +16,17 @@ BATCH = "batch"
 """The `kind` of a `CreditDecision` that puts a credit into a batch, or with the amount 0 takes it out. Its
 `reason` is the credit note's number, a space, and the credit note's text."""
 IS_OPEN = batch_lines.c.state == literal_column("'open'")
+
+
+def batch_date(batch: str) -> date:
+    """Returns the date of a batch's credit notes. It is part of the batch's id, like SLA-270103-0A1B2C."""
+    return date.fromisoformat(f"20{batch.split('-')[1]}")
+
+
+def find_credit_note_date(connection: Connection, number: str) -> date | None:
+    """Returns the date of the credit note `number`, or None if no batch has that credit note."""
+    batch = connection.scalar(select(batch_lines.c.batch).filter_by(number=number))
+    return batch_date(batch) if batch else None
 
 
 def find_open_line(connection: Connection, credit: str) -> Row[Any] | None:

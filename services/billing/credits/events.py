@@ -14,25 +14,25 @@ from typing import Any
 
 from sqlalchemy import Connection, insert, select
 
+from garant.client.author import CONTACT_PREFIX, current_author
 from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.money import Amount
 from garant.time import Instant
-from services.billing.credits.balances import (
-    OFFSET_NOTE,
-    RESTORED,
-    CreditBalance,
-    LedgerEntry,
-    UnsettledCredit,
-)
+from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.credits.email_queue import queue_credits
+from services.billing.credits.purposes import infer_purpose
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 
 
 def publish_approved(
-    connection: Connection, balance: CreditBalance, clock: Clock, decision: CreditDecision | None = None
+    connection: Connection,
+    balance: CreditBalance,
+    clock: Clock,
+    decision: CreditDecision | None = None,
+    author: str | None = None,
 ) -> None:
     """Publishes `CreditApproved` if the credit's deductible amount has changed. The caller must hold the lock
     of the subscription.
@@ -48,8 +48,10 @@ def publish_approved(
 
     A `decision` is always published, if need be with the amount 0 and the unchanged total, so that a restore
     can book it again. An event with the amount 0 approves nothing and queues no email.
+
+    `author` is the person who claimed or released the credit. A `decision` names its own author.
     """
-    publish_all_approved(connection, [balance], clock, decision)
+    publish_all_approved(connection, [balance], clock, decision, author)
 
 
 def publish_all_approved(
@@ -57,6 +59,7 @@ def publish_all_approved(
     balances: Sequence[CreditBalance],
     clock: Clock,
     decision: CreditDecision | None = None,
+    author: str | None = None,
 ) -> None:
     """Does the work of `publish_approved` for each of `balances`, in order. A credit may appear in `balances`
     several times."""
@@ -66,6 +69,7 @@ def publish_all_approved(
     if not balances:
         return
     approved, events = read_approved(connection, {one.subscription for one in balances}), []
+    author = name_author(decision.author if decision else author)
     for balance in balances:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
         total = before = sum(int(one.amount) for one in earlier)
@@ -89,15 +93,20 @@ def publish_all_approved(
                 decision=decision,
             )
             earlier.append(event)
-            events.append((event, {"subscription": event.subscription}))
+            events.append((event, {"subscription": event.subscription, "author": author}))
     CREDIT_OUTBOX.add_all(connection, events, clock)
     queue_credits(connection, [event for event, _ in events if event.amount], (), clock)
+
+
+def name_author(author: str | None) -> str | None:
+    """Returns `author` as events name them. Events are never erased, so a contact is only "customer"."""
+    return "customer" if author and author.startswith(CONTACT_PREFIX) else author or None
 
 
 def _may_be_approved(balance: CreditBalance) -> bool:
     is_paid_unclaimed = balance.settled and balance.needs_claim and not balance.claimed
     has_always_waited = (balance.is_unclaimed or is_paid_unclaimed) and not balance.was_automatic
-    return not (balance.incomplete or balance.is_declined or has_always_waited)
+    return not (balance.incomplete or balance.is_unpromised_write_off or has_always_waited)
 
 
 def read_approved(
@@ -131,8 +140,10 @@ def record_use(
     """
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     same = {name: getattr(of, name) for name in names}
+    key, author = entry.get("settlement_key"), name_author(entry.get("author", current_author()))
+    if key is not None and "purpose" not in entry:
+        entry |= infer_purpose(key, entry["note"])
     connection.execute(insert(ledger_entries).values(booked_at=now, amount=amount, **same, **entry))
-    key = entry.get("settlement_key")
     event = CreditSettled(
         account=of.account,
         subscription=of.subscription,
@@ -143,14 +154,15 @@ def record_use(
         by=_settled_by(document, entry),
         settlement=None if key == document else key,
         decision=decision,
+        document_date=entry.get("document_date"),
     )
-    CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription)
+    CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription, author=author)
 
 
 def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy | None:
     if entry["kind"] != "settlement":
         return "void" if entry["kind"] == "reversal" else "invoice"
-    if entry.get("note") == OFFSET_NOTE:
+    if entry["purpose"] == "offset":
         return None  # nobody paid anything, and a new value would stop programs that know only the old ones
     if entry["settlement_key"].startswith(f"{RESTORED}line/{document}/"):
         return "invoice"

@@ -40,7 +40,7 @@ from garant.events.restatements import encode_without_digest, is_restatement
 from garant.money import Amount
 from garant.time import Instant
 from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
-from services.billing.credits.claims.coverage import apply_claims
+from services.billing.credits.claims.coverage import apply_claims, publish_claimed
 from services.billing.credits.claims.deadlines import keep_deadline, read_deadlines
 from services.billing.credits.conditions import read_conditions
 from services.billing.credits.earlier_reviews import keep_reviews
@@ -283,7 +283,7 @@ def book_credits(
                 outcomes, balances = _book(connection, list(group), now, limits)
                 publish_all_approved(connection, balances, lambda: now)
                 claimed = apply_claims(connection, balances, now, limits.review_claims)
-                publish_all_approved(connection, claimed, lambda: now)
+                publish_claimed(connection, claimed, now)
                 results += outcomes
         if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
             for subscription in find_written_off(connection, revised):
@@ -399,12 +399,14 @@ def _book(
     return results, balances
 
 
-def publish_credit(connection: Connection, subscription: str, credit: str, clock: Clock) -> None:
+def publish_credit(
+    connection: Connection, subscription: str, credit: str, clock: Clock, author: str | None = None
+) -> None:
     """Reads a credit's balance and publishes how much of the credit invoices may deduct now (see
     `publish_approved`)."""
     entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
     (balance,) = compute_balances(entries)
-    publish_approved(connection, balance, clock)
+    publish_approved(connection, balance, clock, author=author)
 
 
 def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:

@@ -21,7 +21,7 @@ def book_offsets(
     for balance, amount in parts:
         key = f"offset/{balance.credit}/{last.sequence}"
         entry = {"settlement_key": key, "note": OFFSET_NOTE, "author": None}  # not whoever has caused it
-        record_use(connection, now, key, balance, -amount, kind="settlement", **entry)
+        record_use(connection, now, key, balance, -amount, kind="settlement", purpose="offset", **entry)
 
 
 def sum_offsets(entries: Iterable[LedgerEntry]) -> Counter[str]:

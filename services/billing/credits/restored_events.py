@@ -18,6 +18,7 @@ from garant.events.codec import decode_billing_event
 from garant.time import Instant
 from services.billing.credits.balances import DECLINE, OFFSET_NOTE, PRICE, RESTORED
 from services.billing.credits.claims.coverage import hold_revision
+from services.billing.credits.purposes import CREDIT_NOTE, Purpose
 from services.billing.credits.restated import is_restated
 from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -58,7 +59,7 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
     """
     c = unbooked_events.c
     waiting = connection.execute(
-        select(c.sequence, c.settled_by, credit_events.c.recorded_at, credit_events.c.event)
+        select(c.sequence, c.settled_by, *credit_events.c["recorded_at", "event", "author"])
         .join_from(unbooked_events, credit_events)
         .where(c.subscription == subscription, c.credit == credit)
         .order_by(c.sequence)
@@ -90,7 +91,7 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
             elif event.amount:  # otherwise the event only records a decision
                 _claim(connection, event, row.recorded_at)
         else:
-            _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
+            _settle(connection, event, row.settled_by, row.sequence, row.recorded_at, row.author)
         connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
     return is_approved
 
@@ -198,19 +199,26 @@ def _claim(
 
 
 def _settle(
-    connection: Connection, event: CreditSettled, by: SettledBy | None, sequence: int, at: Instant
+    connection: Connection,
+    event: CreditSettled,
+    by: SettledBy | None,
+    sequence: int,
+    at: Instant,
+    author: str | None,
 ) -> None:
-    entry: dict[str, Any] = {"author": None}  # not whoever has caused the event to be booked now
+    entry: dict[str, Any] = {"author": author}  # not whoever has caused the event to be booked now
     if (deduction := find_voided_deduction(connection, event) if by == "void" else None) is not None:
         of_line = {"invoice": deduction.invoice, "invoice_line": deduction.invoice_line}
         entry |= {"kind": "reversal", "reverses": deduction.sequence, **of_line}
     else:
-        key, note, document = _describe(event, by)
+        key, note, document, purpose = _describe(event, by)
         c = ledger_entries.c
         with_key = select(c.sequence).where(c.subscription == event.subscription, c.settlement_key == key)
         if key is None or connection.execute(with_key).first() is not None:
             key = f"{RESTORED}{sequence}"
         entry |= {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
+        entry |= {"purpose": purpose, "document_date": event.document_date}
+        entry["credit_note"] = event.document if purpose == "credit-note" else None
         if event.decision:
             entry |= {"note": event.decision.reason, "author": event.decision.author}
     booked = select(*ledger_entries.c["cause", "period"]).where(*_of_credit(event.subscription, event.credit))
@@ -225,27 +233,28 @@ def _settle(
         _close_transfer(connection, event, at)
 
 
-def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, str, str | None]:
-    """Returns the key, note and document for the ledger entry of a recovered settlement. The note is a
-    standard text, because events do not contain the reason that staff gave. A key of None means that the
+def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, str, str | None, Purpose]:
+    """Returns the key, note, document and purpose for the ledger entry of a recovered settlement. The note is
+    a standard text, because events do not contain the reason that staff gave. A key of None means that the
     caller must make up a key."""
     document = event.document
     match by:
         case "invoice":
-            return None, f"on invoice {document}, which the database has lost", document
+            return None, f"on invoice {document}, which the database has lost", document, "payment"
         case "void":
-            return None, f"invoice {document}, which the database has lost, was voided", document
+            return None, f"invoice {document}, which the database has lost, was voided", document, "payment"
         case "credit-note":
-            return event.settlement, f"credit note {document}", None
+            return event.settlement, CREDIT_NOTE + document, None, "credit-note"
         case "other-system":
-            return event.settlement or document, f"deducted by {document}", document
+            return event.settlement or document, f"deducted by {document}", document, "payment"
         case _ if document.startswith(f"{_OFFSET}{event.credit}/"):
-            return None, OFFSET_NOTE, None  # its key has the number of an entry, which will be used again
+            # Its key has the number of an entry, which will be used again.
+            return None, OFFSET_NOTE, None, "offset"
         case "hand":
-            return document, "settled by hand before the database was restored", None
+            return document, "settled by hand before the database was restored", None, "payment"
         case _:  # a key, or another system's document
-            is_short = len(document) <= _DOCUMENT_LENGTH
-            return document, "settled before the database was restored", document if is_short else None
+            number = document if len(document) <= _DOCUMENT_LENGTH else None
+            return document, "settled before the database was restored", number, "payment"
 
 
 def _close_transfer(connection: Connection, event: CreditSettled, at: Instant) -> None:

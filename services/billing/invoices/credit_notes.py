@@ -142,9 +142,14 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
         )
         _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)
         for index, credit in enumerate(credits, 1):
-            settlement = {"settlement_key": f"{number}/{index}", "note": CREDIT_NOTE + number}
-            record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
+            _settle(connection, now, number, f"{number}/{index}", credit)
         return number
+
+
+def _settle(connection: Connection, now: Instant, number: str, key: str, credit: UnsettledCredit) -> None:
+    """Books that the credit note `number` has settled `credit`."""
+    entry = {"kind": "settlement", "purpose": "credit-note", "credit_note": number, "settlement_key": key}
+    record_use(connection, now, number, credit, -credit.amount, note=CREDIT_NOTE + number, **entry)
 
 
 def preview_credit_note(
@@ -210,8 +215,7 @@ def credit_voided_invoice(
                 less = take_off_refund(less, change.term_start, line.amount, line)
             if less.total >= 0:
                 credit_note = less
-                settlement = {"settlement_key": f"{number}/{credit.period}", "note": CREDIT_NOTE + number}
-                record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
+                _settle(connection, now, number, f"{number}/{credit.period}", credit)
     _store(connection, credit_note, subscription.id, now, _find_email(connection, invoice.account))
 
 

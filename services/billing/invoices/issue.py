@@ -346,5 +346,6 @@ def reopen_restored_credits(connection: Connection, subscription: str, number: s
             undone = {
                 "settlement_key": f"{RESTORED}{number}/{credit}",
                 "note": f"invoice {number} was voided",
+                "purpose": "payment",
             }
             record_use(connection, now, number, entry, -used, kind="settlement", document=number, **undone)

@@ -18,17 +18,13 @@ from sqlalchemy import Connection, Row, bindparam, select
 
 from garant.money import Amount, round_half_up
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
+from services.billing.credits.purposes import CREDIT_NOTE as CREDIT_NOTE
+from services.billing.credits.purposes import NOT_OWED as NOT_OWED
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
-
-CREDIT_NOTE = "credit note "
-"""The prefix of the `note` of a ledger entry that was booked for a credit note."""
-NOT_OWED = "refund not owed: "
-"""The prefix of the `note` of a ledger entry which records that a price reduction is not refunded. No money
-was paid for such an entry, so it is never charged back."""
 
 # Every draft runs this, and building a statement takes longer than running it.
 _SETTLEMENTS = (
@@ -56,7 +52,7 @@ def is_waiver(entry: LedgerEntry) -> bool:
     charged the customer: an entry for a credit note that subtracted an earlier refund, and an entry for
     another billing system's invoice.
     """
-    is_charged = entry.document is not None or (entry.note or "").startswith(CREDIT_NOTE)
+    is_charged = entry.document is not None or entry.credit_note is not None
     return entry.cause == PRICE and entry.amount > 0 and not is_charged
 
 
@@ -143,7 +139,7 @@ def _sum_settled(lines: Iterable[Row[Any]], entries: Iterable[LedgerEntry]) -> d
     for entry in entries:
         if is_waiver(entry):
             terms[date.fromisoformat(entry.period)].waived += entry.amount
-        elif entry.cause == PRICE and (entry.note or "").startswith(NOT_OWED):
+        elif entry.cause == PRICE and entry.purpose == "not-owed":
             terms[date.fromisoformat(entry.period)].not_owed -= entry.amount
         elif entry.cause == PRICE:
             terms[date.fromisoformat(entry.period)].amount += entry.amount

@@ -60,7 +60,8 @@ def waive_price_rises(
             )
             key = f"waiver/{period}/{len(entries) + 1}"
             signed = {"settlement_key": key, "note": f"waived: {reason}", "author": author}
-            record_use(connection, clock(), key, of, rise.amount, kind="settlement", **signed)
+            signed |= {"kind": "settlement", "purpose": "payment"}
+            record_use(connection, clock(), key, of, rise.amount, **signed)
         return total
 
 

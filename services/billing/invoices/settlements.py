@@ -3,6 +3,7 @@ note of another billing system."""
 
 from __future__ import annotations
 
+from datetime import date
 from itertools import accumulate
 
 from sqlalchemy import Connection, Engine, select, update
@@ -12,7 +13,6 @@ from garant.events import CreditDecision
 from garant.money import Amount, format_amount
 from garant.time import Instant
 from services.billing.credits.balances import (
-    OFFSET_NOTE,
     PRICE,
     RESTORED,
     UNDONE,
@@ -21,13 +21,13 @@ from services.billing.credits.balances import (
     compute_balances,
     without_undone,
 )
-from services.billing.credits.batch_lines import settle_line
+from services.billing.credits.batch_lines import find_credit_note_date, settle_line
 from services.billing.credits.events import read_approved, record_use
 from services.billing.credits.ledger import publish_credit, read_entries, reverse_write_offs
 from services.billing.credits.offsets import book_offsets, list_overruled
 from services.billing.credits.search import credit_subscription, read_credit
 from services.billing.credits.write_offs.declines import lower_decline
-from services.billing.invoices.price_settlement import CREDIT_NOTE, price_credit, read_price_changes
+from services.billing.invoices.price_settlement import price_credit, read_price_changes
 from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
@@ -48,12 +48,15 @@ def settle_credit(
     *,
     document: str | None = None,
     is_paid_before: bool = False,
+    document_date: date | None = None,
 ) -> bool:
     """Records that `amount` of a credit was settled without an invoice from Garant.
 
     Without `document`, a positive amount was paid out, and a negative amount is a debt of the customer that
     is waived. `document` is the number of another billing system's invoice or credit note. A positive amount
     was then deducted on that document, and a negative amount reverses such a deduction.
+    `document_date` is the date on that document. It defaults to the date that billing knows already, from the
+    document's batch or from its last settlement of this credit.
 
     A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
     and `document` is then the invoice that charged it. A credit that was written off can still be settled.
@@ -70,7 +73,7 @@ def settle_credit(
         if key.startswith(UNDONE) or any(one.settlement_key == UNDONE + key for one in ledger):
             raise Conflict(f"{key!r} names a settlement that was undone; choose a new ID")
         earlier = connection.execute(
-            select(*c["credit", "amount", "document"]).filter_by(
+            select(*c["credit", "amount", "document", "document_date"]).filter_by(
                 subscription=subscription, settlement_key=key
             )
         ).one_or_none()
@@ -84,14 +87,23 @@ def settle_credit(
                     f"{earlier.document} has settled {key!r} already. If {document} deducts it too, the "
                     "customer has got it twice: correct one of the two documents"
                 )
+            if document_date and earlier.document_date not in (None, document_date):
+                raise Conflict(
+                    f"{key!r} is booked with the date {earlier.document_date}. To change that, settle the "
+                    "same amount and document below zero, and then again with the right date and a new ID"
+                )
             return False
+        fields = dict[str, object](kind="settlement", purpose="payment", settlement_key=key, note=reason)
+        if document is not None:
+            dates = [one.document_date for one in ledger if (one.credit, one.document) == (credit, document)]
+            known = dates[-1] if dates else find_credit_note_date(connection, document)
+            fields |= {"document": document, "document_date": document_date or known}
         of_document = [
             one for one in ledger if (one.cause, one.credit, one.document) == (PRICE, credit, document)
         ]
         if document is not None and amount and amount == sum(one.amount for one in of_document):
             # The document was voided. What it settled is open again, even if nothing is open now.
-            voided = {"settlement_key": key, "note": reason, "document": document}
-            record_use(connection, clock(), document, of_document[0], -amount, kind="settlement", **voided)
+            record_use(connection, clock(), document, of_document[0], -amount, **fields)
             return True
         balances = compute_balances(ledger)
         if (declared := find_subscription(connection, subscription)) is not None:
@@ -131,17 +143,7 @@ def settle_credit(
                 f"{format_amount(left)} is {state} on {credit}; settle that or less, with the same sign"
             )
         now = clock()
-        record_use(
-            connection,
-            now,
-            document or key,
-            balance,
-            -amount,
-            kind="settlement",
-            settlement_key=key,
-            note=reason,
-            document=document,
-        )
+        record_use(connection, now, document or key, balance, -amount, **fields)
         if is_approved and any(one.is_offset for one in ledger):
             ledger = read_entries(connection, subscription)
             book_offsets(connection, list_overruled(ledger, credit), ledger[-1], now)
@@ -159,9 +161,9 @@ def list_undoable(entries: list[LedgerEntry]) -> list[LedgerEntry]:
 
 def _is_by_hand(entry: LedgerEntry) -> bool:
     key = entry.settlement_key or ""
-    is_automatic = entry.note in (OFFSET_NOTE, CREDIT_NOTE + key.rpartition("/")[0])
-    is_other = is_automatic or entry.document or entry.cause == PRICE or key.startswith((RESTORED, UNDONE))
-    return entry.kind == "settlement" and not is_other and len(UNDONE + key) <= _KEY_LENGTH
+    is_other = entry.document or entry.cause == PRICE or key.startswith((RESTORED, UNDONE))
+    is_payment = (entry.kind, entry.purpose) == ("settlement", "payment")
+    return is_payment and not is_other and len(UNDONE + key) <= _KEY_LENGTH
 
 
 def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason: str, clock: Clock) -> None:
@@ -176,7 +178,7 @@ def undo_settlement(engine: Engine, credit: str, entry: int, author: str, reason
         if settled in without_undone(entries):
             key = f"{UNDONE}{settled.settlement_key}"
             decision = CreditDecision("settlement", Amount(0), reason, author, now)
-            signed = {"settlement_key": key, "note": reason, "author": author}
+            signed = {"settlement_key": key, "note": reason, "author": author, "purpose": "payment"}
             record_use(connection, now, key, settled, -settled.amount, decision, kind="settlement", **signed)
             reverse_write_offs(connection, subscription, now)
             publish_credit(connection, subscription, credit, clock)  # the credit may need a claim by now
@@ -289,7 +291,7 @@ def _most_open(entries: list[LedgerEntry]) -> int:
     open_amount = most = 0
     for entry in (one for one in entries if one.kind != "write-off"):
         open_amount += entry.amount
-        is_paid = entry.kind != "credit" and entry.amount < 0 and entry.note != OFFSET_NOTE
+        is_paid = entry.kind != "credit" and entry.amount < 0 and not entry.is_offset
         most = open_amount if is_paid else max(most, open_amount)
     return most
 

@@ -17,7 +17,7 @@ from garant.money import Amount, format_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.sums import read_ledgers
 from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
-from services.billing.credits.write_offs.entries import OLD_NOTE, book_write_offs
+from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.unsettled import find_fully_invoiced
@@ -89,7 +89,8 @@ def _find_wrongly_lapsed(
     connection: Connection, rules: InvoicingRules, today: date, among: Among
 ) -> dict[str, list[WriteOff]]:
     c, found = ledger_entries.c, dict[str, list[WriteOff]]()
-    old = select(c.subscription).where(c.sequence.in_(select(write_offs.c.entry)), c.note == OLD_NOTE)
+    old = select(c.subscription).where(c.sequence.in_(select(write_offs.c.entry)))
+    old = old.where(c.purpose == "earlier-forfeit")
     ids = sorted(connection.scalars(old.where(is_among(c.subscription, among)).distinct()))
     for balances, entries, is_over in _read_credits(connection, ids, rules, today):
         missing = sum(amount for _, amount in _plan_keeping_old(balances, entries, is_over))
@@ -108,7 +109,7 @@ def _plan_keeping_old(
     send a credit note to a customer who left long ago, and whom the vendor may have paid in another way."""
     old = Counter[str]()
     for entry in (one for one in entries if one.decline_reason is None):
-        if entry.kind == "write-off" and (entry.note == OLD_NOTE or entry.amount > 0):
+        if entry.kind == "write-off" and (entry.purpose == "earlier-forfeit" or entry.amount > 0):
             old[entry.credit] = max(old[entry.credit] - entry.amount, 0)
     changes, if_nothing_owed = (
         Counter({balance.credit: amount for balance, amount in plan_write_offs(credits, is_over=is_over)})

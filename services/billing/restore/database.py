@@ -208,7 +208,7 @@ def restore_credit_events(
         if isinstance(event, CreditSettled):
             by = find_settled_by(connection, event, at, rules)
             note_lost_document(connection, event, by, at)
-        store_event(connection, CREDIT_OUTBOX, one, subscription=event.subscription)
+        store_event(connection, CREDIT_OUTBOX, one, subscription=event.subscription, author=one.author)
         of_credit = {"subscription": event.subscription, "credit": event.credit}
         connection.execute(insert(unbooked_events).values(sequence=one.sequence, settled_by=by, **of_credit))
         restore_decline(connection, event, one.sequence)

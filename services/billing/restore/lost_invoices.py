@@ -204,7 +204,6 @@ def _settle_credits(
         if line.credit is not None and line.credit not in booked:
             note = f"on invoice {number}, which the database has lost"
             entry = {"settlement_key": f"{RESTORED}line/{number}/{place}", "note": note, "document": number}
-            record_use(
-                connection, now, number, balances[line.credit], line.amount, kind="settlement", **entry
-            )
+            entry |= {"kind": "settlement", "purpose": "payment"}
+            record_use(connection, now, number, balances[line.credit], line.amount, **entry)
     reverse_write_offs(connection, lost.subscription, now)

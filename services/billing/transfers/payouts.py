@@ -10,7 +10,7 @@ from sqlalchemy import Engine, Select, func, select
 from garant.errors import InvalidRequest
 from garant.money import Amount, format_amount
 from garant.time import MINUTE
-from services.billing.credits.balances import OFFSET_NOTE, UNDONE
+from services.billing.credits.balances import UNDONE
 from services.billing.tables import ledger_entries, write_offs
 from services.billing.transfers.connectors.connector import (
     Connector,
@@ -32,7 +32,7 @@ def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
     c, undo = ledger_entries.c, ledger_entries.alias().c
     undos = select(undo.sequence).filter_by(subscription=c.subscription).correlate(ledger_entries)
     is_undone = undos.where(undo.settlement_key == UNDONE + c.settlement_key).exists()
-    by_hand = c.kind == "settlement", c.document.is_(None), c.note != OFFSET_NOTE, c.amount < 0
+    by_hand = c.kind == "settlement", c.document.is_(None), c.purpose != "offset", c.amount < 0
     of_credit = c.subscription == subscription, c.credit == credit
     unpaid = c.sequence.in_(select(write_offs.c.entry)) | is_undone | c.settlement_key.startswith(UNDONE)
     return select(func.coalesce(-func.sum(c.amount), 0)).where(*of_credit, *by_hand, ~unpaid)

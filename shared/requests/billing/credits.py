@@ -45,11 +45,17 @@ class SettleCredit(RequestBody):
         description="The number of the invoice or credit note with which another billing system deducted "
         "the amount. An amount below zero says that it was voided",
     )
+    document_date: Day | None = Field(
+        default=None,
+        description="The date on that document. The roll-forward compares it with the day of the booking",
+    )
 
     @model_validator(mode="after")
     def _check_reason(self) -> SettleCredit:
         if self.reason is None and self.document is None:
             raise ValueError("give the document that deducted the credit, or a reason")
+        if self.document_date and self.document is None:
+            raise ValueError("give the number of the document whose date this is")
         return self
 
 

@@ -246,6 +246,7 @@ def write_off_as_release_0_4(billing, hundredths):
         booked_at=billing.clock(),
         settlement_key="write-off/1",
         note="forfeited at the end of the subscription",
+        purpose="earlier-forfeit",
     )
     with write_transaction(billing.engine) as connection:
         sequence = connection.scalar(entry.returning(ledger_entries.c.sequence))

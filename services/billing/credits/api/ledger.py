@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import date, timedelta
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query
@@ -10,6 +11,7 @@ from sqlalchemy import Engine, Row
 
 from garant.client.billing.credits import CreditResponse, LedgerEntryResponse
 from garant.client.billing.subscriptions import QuotaWarningResponse
+from garant.errors import InvalidRequest
 from garant.money import parse_amount
 from services.billing.credits.balances import LedgerEntry, compute_balances
 from services.billing.credits.describe import credit_fields
@@ -23,8 +25,11 @@ from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import ReleaseCredit, SettleCredit, UndoSettlement
+from shared.terms.credit_periods import credit_day
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageByNumber
+
+_MOST_AHEAD = timedelta(days=92)
 
 
 def ledger_routes(
@@ -73,6 +78,9 @@ def ledger_routes(
         """Records that a credit was settled without an invoice from Garant: another billing system deducted
         it, or staff paid it out. A negative amount without a `document` waives money that the customer owes
         because the credit was lowered after its deduction."""
+        if body.document_date:
+            periods = (one["period"] for one in balances_of(subscription) if one["credit"] == body.credit)
+            _check_date(body.document_date, credit_day(next(periods, ""), zone), local_date(clock(), zone))
         if connector is not None and body.document is None:
             ask_before_payout(engine, connector, body.credit, body.settlement, zone, clock)
         settle_credit(
@@ -84,6 +92,7 @@ def ledger_routes(
             body.reason or f"deducted by {body.document}",
             clock,
             document=body.document,
+            document_date=body.document_date,
         )
         return balances_of(subscription)
 
@@ -102,3 +111,11 @@ def ledger_routes(
         return balances_of(subscription)
 
     return routes
+
+
+def _check_date(day: date, arose_on: date | None, today: date) -> None:
+    """Raises InvalidRequest for a document's date that must be a typing error, such as last year in
+    January."""
+    if not (arose_on or date.min) <= day <= today + _MOST_AHEAD:
+        when = "far in the future" if day > today else f"before the credit arose on {arose_on}"
+        raise InvalidRequest(f"the document's date {day} is {when}; check that date. Nothing was settled")

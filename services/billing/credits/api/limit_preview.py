@@ -87,7 +87,7 @@ def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
     amount rises if the credit no longer needs a claim or its write-off is reversed. It falls if the credit
     now needs a claim. Any other change returns 0."""
     reversed_write_off = (
-        0 if after.forfeits or before.is_declined or after.is_unclaimed else after.written_off
+        0 if after.forfeits or before.is_unpromised_write_off or after.is_unclaimed else after.written_off
     )
     if before.is_unclaimed == after.is_unclaimed and not reversed_write_off:
         return 0

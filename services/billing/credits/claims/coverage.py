@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import date
+from itertools import groupby
 from typing import Any
 
 from msgspec import json
@@ -25,7 +26,7 @@ from garant.events import CreditDecision
 from garant.time import Instant, format_instant
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.email_queue import queue_credits
-from services.billing.credits.events import publish_approved
+from services.billing.credits.events import name_author, publish_all_approved, publish_approved
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import claim_holds, claims, ledger_entries
 from shared.calendar import day_start
@@ -65,14 +66,25 @@ def apply_claims(
     return claimed
 
 
+def publish_claimed(connection: Connection, balances: Sequence[CreditBalance], now: Instant) -> None:
+    """Publishes the approvals of credits that were just claimed, each in the name of whoever claimed it."""
+    if not balances:
+        return
+    c = claims.c
+    accepted = select(c.credit, c.author).where(c.accepted, c.credit.in_([one.credit for one in balances]))
+    accepted = accepted.where(c.subscription.in_({one.subscription for one in balances}))
+    authors = dict(connection.execute(accepted).all())
+    for author, theirs in groupby(balances, lambda one: authors[one.credit]):
+        publish_all_approved(connection, list(theirs), lambda: now, author=author)
+
+
 def hold_claim(
     connection: Connection, balance: CreditBalance, author: str, asked_on: date, now: Instant
 ) -> CreditBalance:
     """Holds a claimed credit, publishes the claim so that a restore finds it, and returns the new balance."""
     hold_revision(connection, balance.credit, max(balance.revisions))
     held = replace(balance, has_claim_hold=True, review=balance.review or "claim")
-    # Events are never erased, so they name no contact and quote nothing from the claim.
-    author = "customer" if author.startswith(CONTACT_PREFIX) else author
+    author = name_author(author) or ""  # events are never erased, so they quote nothing from the claim
     asked_at = day_start(asked_on, accepted_terms(connection).zone)
     decision = CreditDecision("claim", held.granted, "awaits approval", author, Instant(asked_at))
     publish_approved(connection, held, lambda: now, decision)

@@ -14,8 +14,7 @@ from garant.client.billing.portal import EarlyClaim
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.time import format_instant
 from services.billing.credits.balances import CreditBalance, compute_balances
-from services.billing.credits.claims.coverage import apply_claims, hold_claim
-from services.billing.credits.events import publish_all_approved
+from services.billing.credits.claims.coverage import apply_claims, hold_claim, publish_claimed
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
 from services.billing.tables import claims, subscriptions
@@ -95,7 +94,7 @@ def record_claim(
         claimed = [one for one in balances if balance and one.credit == claim.credit]
         if review:
             claimed = [hold_claim(connection, one, claim.author, asked_on, now) for one in claimed]
-        publish_all_approved(connection, claimed + apply_claims(connection, balances, now, review), clock)
+        publish_claimed(connection, claimed + apply_claims(connection, balances, now, review), now)
         return True
 
 

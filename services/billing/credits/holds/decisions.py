@@ -44,7 +44,7 @@ def decide_declines(
         for credit, expected in credits.items():
             balance, _ = read_credit(connection, credit)
             unpaid = balance.open + balance.claimable
-            if not (unpaid > 0 if reason else balance.decline_reason or balance.is_declined):
+            if not (unpaid > 0 if reason else balance.decline_reason or balance.is_unpromised_write_off):
                 continue
             if balance.incomplete:
                 raise Conflict(f"revisions of {credit} are missing; try again later, or run `garant verify`")

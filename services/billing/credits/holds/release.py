@@ -129,7 +129,7 @@ def release_credit(
                 released_at=clock(),
             )
         )
-        publish_credit(connection, subscription, credit, clock)
+        publish_credit(connection, subscription, credit, clock, author)
         return True
 
 
@@ -175,7 +175,7 @@ def release_credits(
         ]
         insert_all(connection, releases, rows)
         approved = [replace(one, held_amount=Amount(0), review=None) for one in released]
-        publish_all_approved(connection, approved, clock)
+        publish_all_approved(connection, approved, clock, author=author)
     return [one.credit for one in released]
 
 

@@ -128,7 +128,7 @@ def _classify(entries: Sequence[LedgerEntry]) -> Iterator[RollForwardFigure]:
             yield "declined"
         elif entry.kind == "write-off":
             if entry.amount < 0:  # a reversal counts where the write-off before it did
-                write_off = "declined" if (entry.note or "").startswith("declined") else "written_off"
+                write_off = "declined" if entry.purpose == "unpromised" else "written_off"
             yield write_off
         elif _name_document(entry) or entry.is_offset:
             yield "deducted"

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from garant.money import Amount
-from services.billing.credits.balances import OFFSET_NOTE, CreditBalance, LedgerEntry, is_deductible
+from services.billing.credits.balances import CreditBalance, LedgerEntry, is_deductible
 
 WriteOff = tuple[CreditBalance, int]
 """A credit, and the change of its written-off amount in hundredths. A negative change reverses a
@@ -51,7 +51,7 @@ def add_owed(
     credits = [balance for balance in balances if balance.credit in due_at]
     received: dict[str, int] = {credit.credit: credit.used + credit.settled for credit in credits}
     for entry in entries:
-        is_payout = entry.kind == "settlement" and entry.document is None and entry.note != OFFSET_NOTE
+        is_payout = entry.kind == "settlement" and entry.document is None and not entry.is_offset
         if is_payout and entry.credit in due_at:  # no later invoice would have deducted what was paid out
             take_room(entry.credit, -entry.amount, until=entry.booked_at)
             received[entry.credit] += entry.amount
@@ -81,11 +81,11 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
     usable = [one for one in balances if is_deductible(one, one.account, one.currency)]
     debt = -sum(min(one.open + one.written_off, 0) for one in usable)
     # A declined credit that has risen is held as a whole again, since a release pays all of it.
-    changes = [(one, -one.written_off) for one in balances if one.is_declined and one.held]
+    changes = [(one, -one.written_off) for one in balances if one.is_unpromised_write_off and one.held]
     for balance in sorted(usable, key=lambda one: one.written_off > 0):
-        is_lost = balance.is_declined or (balance.forfeits and is_over)
+        is_lost = balance.is_unpromised_write_off or (balance.forfeits and is_over)
         left = max(balance.open + balance.written_off - balance.owed, 0) if is_lost else 0
-        covering = 0 if balance.is_declined else min(left, debt)
+        covering = 0 if balance.is_unpromised_write_off else min(left, debt)
         debt -= covering
         if difference := left - covering - balance.written_off:
             changes.append((balance, difference))

@@ -21,7 +21,7 @@ from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntr
 from services.billing.credits.earlier_reviews import keep_reviews
 from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
-from services.billing.credits.write_offs.entries import IS_DECLINE, REVERSED_NOTE, add_write_off
+from services.billing.credits.write_offs.entries import IS_DECLINE, add_write_off, book_write_offs
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events, write_offs
 from shared.calendar import day_start, local_date
@@ -37,7 +37,7 @@ def book_decline(
     """Brings the credit's declined amount to that of `decision`. A restore gives the number of its `event`,
     which is booked once. The caller must hold the lock of the subscription."""
     revision = of.revision if isinstance(of, CreditApproved) else max(of.revisions)
-    key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # `compute_balances` reads the revision
+    key = f"write-off/{DECLINE}/{event or uuid4()}/{revision}"  # earlier releases read the revision here
     sums = select(func.sum(_entry.amount), func.count().filter(_entry.settlement_key == key))
     of_credit = _entry.subscription == of.subscription, _entry.credit == of.credit
     booked, is_repeat = connection.execute(sums.where(*of_credit, IS_DECLINE)).one()
@@ -46,9 +46,10 @@ def book_decline(
     others = select(func.sum(_entry.amount)).join(write_offs).where(*of_credit, ~IS_DECLINE)
     if decision.author and (forfeited := -int(connection.scalar(others) or 0)):
         # A forfeited part would become payable in place of the declined part, so a decision includes it.
-        add_write_off(connection, of, -forfeited, decision.at, f"write-off/{uuid4()}", REVERSED_NOTE, None)
-    amount = decision.amount + int(booked or 0)
-    add_write_off(connection, of, amount, decision.at, key, decision.reason, decision.author or None)
+        book_write_offs(connection, [(of, -forfeited)], decision.at)
+    amount, fields = decision.amount + int(booked or 0), {"purpose": "decline", "declined_revision": revision}
+    author = decision.author or None
+    add_write_off(connection, of, amount, decision.at, key, decision.reason, author, **fields)
 
 
 def find_replacements(connection: Connection, credits: Sequence[Credit], now: Instant) -> set[str]:

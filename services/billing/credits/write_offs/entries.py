@@ -13,25 +13,33 @@ from sqlalchemy import Connection, insert, select
 
 from garant.events import CreditApproved
 from garant.time import Instant
-from services.billing.credits.balances import DECLINE, CreditBalance
-from services.billing.credits.write_offs.amounts import WriteOff
+from services.billing.credits.balances import CreditBalance
+from services.billing.credits.purposes import REVERSED_NOTE as REVERSED_NOTE
+from services.billing.credits.purposes import UNPROMISED_NOTE, infer_purpose
 from services.billing.tables import ledger_entries, write_offs
 
-IS_DECLINE = ledger_entries.c.settlement_key.startswith(f"write-off/{DECLINE}/")
-REVERSED_NOTE = "write-off reversed"
+IS_DECLINE = ledger_entries.c.purpose == "decline"
 OLD_NOTE = "forfeited at the end of the subscription"
-"""The `note` of write-offs up to release 0.4.0, which also wrote off what the vendor had delayed."""
+"""The `note` of write-offs up to release 0.4.0."""
+_NOTES = {
+    "forfeit": "forfeited: no invoice could have deducted it",
+    "unpromised": UNPROMISED_NOTE,
+    "write-back": REVERSED_NOTE,
+}
 
 
 def book_write_offs(
-    connection: Connection, changes: Iterable[WriteOff], now: Instant, declined_by: str | None = None
+    connection: Connection,
+    changes: Iterable[tuple[CreditBalance | CreditApproved, int]],
+    now: Instant,
+    declined_by: str | None = None,
 ) -> None:
     """Adds a ledger entry for each new or reversed write-off in `changes`. The caller must hold the lock of
     the subscription."""
-    note = "declined: never promised" if declined_by else "forfeited: no invoice could have deducted it"
     for balance, amount in changes:
-        text = note if amount > 0 else REVERSED_NOTE
-        add_write_off(connection, balance, amount, now, f"write-off/{uuid4()}", text, declined_by)
+        purpose = "write-back" if amount <= 0 else "unpromised" if declined_by else "forfeit"
+        key = f"write-off/{uuid4()}"
+        add_write_off(connection, balance, amount, now, key, _NOTES[purpose], declined_by, purpose=purpose)
 
 
 def add_write_off(
@@ -42,10 +50,13 @@ def add_write_off(
     key: str,
     note: str,
     author: str | None,
+    **fields: object,
 ) -> None:
+    """Adds one write-off to the ledger. `fields` has its `purpose`, and a decline's `declined_revision`."""
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     entry = insert(ledger_entries).values(kind="settlement", **{name: getattr(of, name) for name in names})
     entry = entry.values(amount=-amount, booked_at=at, settlement_key=key, note=note, author=author)
+    entry = entry.values(fields or infer_purpose(key, note))
     sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()
     connection.execute(insert(write_offs).values(entry=sequence))
 

@@ -1,0 +1,57 @@
+"""What a settlement in the ledger is for.
+
+The ledger stores this in the field `purpose`. Its `note` is for people, and its key only prevents repeats.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+Purpose = Literal[
+    "payment",
+    "credit-note",
+    "offset",
+    "not-owed",
+    "decline",
+    "unpromised",
+    "forfeit",
+    "earlier-forfeit",
+    "write-back",
+]
+"""The purposes of settlements and write-offs:
+
+- payment: staff paid a credit out or waived a debt, or another billing system's document deducted it.
+- credit-note: one of Garant's own credit notes settled it.
+- offset: it was set against another credit of the same subscription.
+- not-owed: a price reduction is not refunded. Nothing was paid, so nothing is ever charged back.
+- decline: staff declined a credit, or the declined amount changed.
+- unpromised: staff wrote a credit off because the vendor never promised it.
+- forfeit: a credit lapsed because its subscription ended.
+- earlier-forfeit: the same, booked by a release up to 0.5.0. Those also wrote off credits that were owed.
+- write-back: a forfeit, or the write-off of an unpromised credit, was reversed.
+"""
+RESTORED = "restored/"
+"""The prefix of the idempotency keys that a database restore generates when it recreates a settlement or a
+release whose original key is lost."""
+OFFSET_NOTE = "offset against other credits of the subscription"
+CREDIT_NOTE = "credit note "
+"""The start of the `note` of an entry for one of Garant's own credit notes. The number follows."""
+NOT_OWED = "refund not owed: "
+"""The start of the `note` of an entry with the purpose "not-owed". The reason follows."""
+UNPROMISED_NOTE = "declined: never promised"
+REVERSED_NOTE = "write-off reversed"
+_WRITE_OFFS = {REVERSED_NOTE: "write-back", UNPROMISED_NOTE: "unpromised"}
+
+
+def infer_purpose(key: str, note: str) -> dict[str, Any]:
+    """Returns `purpose` and its related fields for a settlement from a program that was written for release
+    0.5.0 or earlier, and so gives only a key and a note."""
+    if key.startswith("write-off/decline/"):
+        return {"purpose": "decline", "declined_revision": int(key.rpartition("/")[2])}
+    if key.startswith("write-off/"):
+        return {"purpose": _WRITE_OFFS.get(note, "earlier-forfeit")}
+    if note.startswith(CREDIT_NOTE) and key.startswith((f"{note.removeprefix(CREDIT_NOTE)}/", RESTORED)):
+        return {"purpose": "credit-note", "credit_note": note.removeprefix(CREDIT_NOTE)}
+    if note == OFFSET_NOTE:
+        return {"purpose": "offset"}
+    return {"purpose": "not-owed" if note.startswith(NOT_OWED) else "payment"}
