@@ -40,7 +40,9 @@ class Restorable(Billing):
     def published(self, outbox: EventOutbox = CREDIT_OUTBOX) -> list[PublishedEvent]:
         query = select(outbox.events).order_by(outbox.events.c.sequence)
         rows = self.read(lambda connection: connection.execute(query).all())
-        return [_published(outbox, row.sequence, row.recorded_at, row.event.encode()) for row in rows]
+        return [
+            _published(outbox, row.sequence, row.recorded_at, row.event.encode(), row.author) for row in rows
+        ]
 
     def dump(self) -> None:
         with closing(self.engine.raw_connection()) as connection:
@@ -70,8 +72,10 @@ class Restorable(Billing):
             restore_credit_events(connection, of_credits, self.rules)
 
 
-def _published(outbox: EventOutbox, sequence: int, at: int, value: bytes) -> PublishedEvent:
-    return PublishedEvent(sequence, at, at, value, outbox.decode(value))
+def _published(
+    outbox: EventOutbox, sequence: int, at: int, value: bytes, author: str | None = None
+) -> PublishedEvent:
+    return PublishedEvent(sequence, at, at, value, outbox.decode(value), author)
 
 
 def _as_released(one: PublishedEvent) -> PublishedEvent:

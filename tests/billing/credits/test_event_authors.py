@@ -1,0 +1,65 @@
+"""Each event on billing.credits names who settled, claimed or released the credit."""
+
+import pytest
+
+from garant.client.author import set_author
+from services.billing.credits.claims.store import Claim, record_claim
+from services.billing.credits.ledger import read_entries
+from services.billing.tables import CREDIT_OUTBOX
+from services.billing.transfers.jobs import plan_transfers
+from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
+from tests.billing.restores import Restorable
+
+
+@pytest.fixture(autouse=True)
+def _request_of_vera():
+    set_author("vera")
+    yield
+    set_author(None)
+
+
+def authors(billing):
+    events = billing.read(CREDIT_OUTBOX.read_unsent)
+    return [(type(one.event).__name__, one.headers.get("author")) for one in events]
+
+
+@ON_BOTH
+def test_a_release_and_a_payout_have_their_authors_but_an_offset_has_none(billing):
+    billing.start()
+    billing.book(credit("90000.00"))
+    billing.release()
+    billing.settle(CREDIT, "90000.00")
+    billing.book(credit("-10.00", total="89990.00", revision=2))
+    billing.book(credit("10.00", period="2025-12"))
+    plan_transfers(billing.engine, billing.clock)
+    automatic = [("CreditApproved", None)] * 2 + [("CreditSettled", None)] * 2
+    assert authors(billing) == [("CreditApproved", "anna"), ("CreditSettled", "vera"), *automatic]
+
+
+@pytest.mark.parametrize("review", [False, True], ids=["at once", "for review"])
+@pytest.mark.parametrize(("author", "named"), [("anna", "anna"), ("contact/C-17", "customer")])
+def test_a_claim_has_its_author_but_never_names_a_contact(billing, author, named, review):
+    billing.start()
+    billing.book(credit("50.00", claim={"until": None}))
+    set_author(author)
+    record_claim(billing.engine, "S-1", Claim(CREDIT, author), "C-1", RULES.zone, billing.clock, review)
+    assert authors(billing) == [("CreditApproved", named)]
+
+
+def test_a_claim_that_came_before_its_credit_keeps_its_author(billing):
+    billing.start()
+    billing.claim()
+    billing.book(credit("50.00", claim={"until": None}))
+    assert authors(billing) == [("CreditApproved", "anna")]
+
+
+def test_a_restore_brings_back_who_settled(billing):
+    vendor = Restorable(billing.engine, billing.clock)
+    vendor.start()
+    vendor.book(credit("50.00"))
+    vendor.dump()
+    vendor.settle(CREDIT, "50.00")
+    set_author("whoever restores")
+    vendor.restore()
+    assert vendor.read(read_entries, "S-1")[-1].author == "vera"
+    assert [one.author for one in vendor.published()] == [None, "vera"]
