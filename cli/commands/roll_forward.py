@@ -11,7 +11,7 @@ from cli.terminal.options import json_option
 from cli.terminal.output import print_json, print_rows
 from cli.terminal.typed_values import DATE, MONTH
 from garant.client import BILLING
-from garant.client.billing.roll_forward import GET_ROLL_FORWARD, ROLL_FORWARD_FIGURES
+from garant.client.billing.roll_forward import ALL_FIGURES, GET_ROLL_FORWARD
 from shared.figures.report_csv import CSV_FORMATS
 from shared.figures.roll_forward_csv import write_roll_forward_csv
 
@@ -21,6 +21,12 @@ _WORDS = {
     "held": "on hold",
     "unclaimed": "not claimed yet",
     "expected": "still expected",
+    "owed": "closing balance: owed",
+    "overpaid": "closing balance: overpaid",
+    "dated_outside": "deducted, but dated outside",
+    "booked_outside": "dated inside, booked outside",
+    "open_batches": "in open batches",
+    "documents": "on documents of the range",
     "paid_before": "paid before Garant",
 }
 
@@ -36,7 +42,7 @@ def _name(key: str | None) -> str | None:
 @click.option(
     "--rows",
     "figure",
-    type=click.Choice(["all", *ROLL_FORWARD_FIGURES]),
+    type=click.Choice(["all", *ALL_FIGURES]),
     metavar="FIGURE",
     help="List the rows of a figure, such as paid_out, or of all.",
 )
@@ -58,8 +64,10 @@ def show_roll_forward(
 ) -> None:
     """Show opening balance, movements and closing balance.
 
-    A positive amount raises what you owe. The closing balance consists of open, held and unclaimed.
-    booked_later and expected are for the accrual. Amounts are without tax and without price changes.
+    A positive amount raises what you owe. The closing balance consists of open, held and unclaimed, and
+    also of owed and overpaid. booked_later and expected are for the accrual. deducted, dated_outside,
+    booked_outside and open_batches add up to documents: the credits on the invoices and credit notes that are
+    dated in the range. Amounts are without tax and without price changes.
     """
     if as_json and (as_csv or csv_format):
         raise click.UsageError("Choose either --json or --csv.")
@@ -68,7 +76,7 @@ def show_roll_forward(
     if month:
         first = f"{month}-01"
         last = str((date.fromisoformat(first) + timedelta(days=31)).replace(day=1) - timedelta(days=1))
-    query: dict[str, Any] = {"from": first, "to": last, "figure": figure}
+    query: dict[str, Any] = {"from": first, "to": last, "figure": figure, "extended": True}
     report = BILLING.call(GET_ROLL_FORWARD, **query)
     if as_json:
         print_json(dict(report))
@@ -78,18 +86,25 @@ def show_roll_forward(
         click.echo(f"Credits from {report.first_day} to {report.last_day} ({report.zone})\n")
         if figure:
             columns = ("figure", "day", "account", "credit", "document", "amount", "currency", "kind")
-            rows = (dict(row, figure=_name(row.figure), kind=_name(row.kind)) for row in report.rows)
-            print_rows(rows, columns)
+            rows = (
+                dict(row, figure=_name(row.figure), kind=_name(row.kind), dated=row.document_date)
+                for row in report.rows
+            )
+            print_rows(rows, (*columns, "dated"))
         elif sums := report.currencies:
             lines = (
-                {"figure": _name(name), **{code: sums[code][name] or "unknown" for code in sums}}
-                for name in ROLL_FORWARD_FIGURES
+                {"figure": _name(name), **{code: sums[code].get(name) or "unknown" for code in sums}}
+                for name in ALL_FIGURES
             )
             print_rows(lines, ["figure", *sums])
         else:
             click.echo("No credit was open or booked.")
     if report.missing_usage:
         click.echo("warning: credits may be too low without usage fees; see `garant usage missing`", err=True)
+    if report.undated:
+        click.echo(
+            f"note: deductions without a date count on the day of their booking: {report.undated}", err=True
+        )
     if report.is_provisional:
         click.echo("warning: the range is not over, so its figures are provisional", err=True)
     for day, until in ((restore.day, restore.intact_until) for restore in report.restores):

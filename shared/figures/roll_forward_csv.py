@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 import io
 
-from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForward
+from garant.client.billing.roll_forward import EXTENDED_FIGURES, ROLL_FORWARD_FIGURES, RollForward
 from shared.figures.report_csv import CSV_FORMATS
 from shared.user_input.sheets.spreadsheet_output import as_text_cell
 
@@ -14,7 +14,7 @@ _TEXTS = ("figure", "account", "name", "subscription", "credit", "document", "cu
 
 def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | None = None) -> bytes:
     """Returns a line for each currency, or for each row if the report lists those of a `figure` or of "all".
-    Every line ends with the range and with what makes it uncertain, because a file has no other place for
+    Every line has the range and with what makes it uncertain, because a file has no other place for
     that. A range without credits therefore has a line too."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
 
@@ -25,7 +25,7 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
     if figure:
         for row in report.rows:
             texts = {name: as_text_cell(getattr(row, name) or "") for name in _TEXTS}
-            lines.append({**texts, "amount": as_number(row.amount), "day": row.day, "kind": row.kind})
+            lines.append({**dict(row), **texts, "amount": as_number(row.amount)})
     else:
         for currency, sums in report.currencies.items():
             lines.append(
@@ -42,8 +42,10 @@ def write_roll_forward_csv(report: RollForward, csv_format: str, figure: str | N
         "rebuilt_since": " ".join(str(restore.intact_until) for restore in report.restores),
     }
     columns = [*_TEXTS, "amount", "day", "kind"] if figure else ["currency", *ROLL_FORWARD_FIGURES]
+    # These columns come last, so that a spreadsheet finds the others where release 0.5.0 put them.
+    added = ["document_date"] if figure else EXTENDED_FIGURES
     text = io.StringIO()
-    writer = csv.DictWriter(text, [*columns, *scope], extrasaction="ignore", delimiter=delimiter)
+    writer = csv.DictWriter(text, [*columns, *scope, *added], extrasaction="ignore", delimiter=delimiter)
     writer.writeheader()
     writer.writerows({**line, **scope} for line in lines or [nothing])
     return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents

@@ -1,13 +1,15 @@
 """Whatever happens to credits in whatever order, another system deducts what is owed, and the roll-forward
-adds up and stays as it was."""
+adds up, stays as it was, and agrees with the documents of any range."""
 
 import random
 from collections import Counter
 from contextlib import suppress
 from datetime import timedelta
+from functools import cache
 
 import pytest
 
+from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES
 from garant.errors import Conflict, InvalidRequest, NotFound
 from garant.money import Amount, format_amount
 from garant.time import DAY, MINUTE
@@ -24,6 +26,8 @@ from tests.billing.transfers.consumers import TotalsConsumer, UpsertingConsumer,
 
 SUBSCRIPTIONS, PERIODS = ("S-1", "S-2"), ("2025-10", "2025-11")
 MOVEMENTS = ("granted", "goodwill", "revised", "deducted", "paid_out", "declined", "expired", "written_off")
+FIXED = {*ROLL_FORWARD_FIGURES, "owed", "overpaid"} - {"booked_later"}
+DIFFERENCES = ("dated_outside", "booked_outside", "open_batches")
 
 
 class History:
@@ -38,6 +42,12 @@ class History:
         self.conditions = {id: self.chance.choice(kinds) for id in SUBSCRIPTIONS}
         for id in SUBSCRIPTIONS:
             self.vendor.start(id, term="month", price="150.00")
+        self.vendor.date_document = cache(self.date_document)
+
+    def date_document(self, document):
+        """Most documents are some days old when they are settled, but some are dated ahead or not at all."""
+        days = random.Random(document).choice((None, 0, 1, 1, 3, 9, -2))
+        return None if days is None else self.today() - timedelta(days=days)
 
     def today(self):
         return local_date(self.vendor.clock(), RULES.zone)
@@ -80,9 +90,23 @@ class History:
             undo_settlement(self.vendor.engine, entry.credit, entry.sequence, "anna", "No", self.vendor.clock)
             self.paid += entry.amount
 
-    def roll_forward(self, first, last):
+    def figures(self, first, last):
         figures = self.vendor.read(compute_roll_forward, first, last, RULES.zone, self.vendor.clock())
-        return {name: sum for name, sum in figures.get("CHF", {}).items() if sum and name != "booked_later"}
+        return Counter(figures.get("CHF"))
+
+    def roll_forward(self, first, last):
+        return {name: sum for name, sum in self.figures(first, last).items() if sum and name in FIXED}
+
+    def check_documents(self, documents):
+        """Compares the reconciliation of many ranges with `documents`, each a date and what it deducts."""
+        chance, start = random.Random(len(documents)), self.first_day - timedelta(days=10)
+        days = [start + timedelta(days=n) for n in range((self.today() - start).days + 4)]
+        ranges = [sorted(chance.choices(days, k=2)) for _ in range(15)]
+        for first, last in (*ranges, *{(day, day) for day, _ in documents}):
+            figures = self.figures(first, last)
+            dated = -sum(amount for day, amount in documents if first <= day <= last)
+            explained = figures["deducted"] + sum(figures[name] for name in DIFFERENCES)
+            assert (figures["documents"], explained) == (dated, dated)
 
     def close_day(self):
         """Lets the day end, and compares its closing balance with the credits as they were."""
@@ -90,9 +114,13 @@ class History:
         for one in self.balances():
             parts["held" if one.held else "open"] += one.open
             parts["unclaimed"] += one.claimable if one.status_on(day) == "claimable" else 0
+        due = [
+            one.open + (one.claimable if one.status_on(day) == "claimable" else 0) for one in self.balances()
+        ]
+        sides = {"owed": sum(max(one, 0) for one in due), "overpaid": sum(min(one, 0) for one in due)}
         self.vendor.clock.now += DAY
         self.reports[day] = self.roll_forward(day, day)
-        assert {name: self.reports[day].get(name, 0) for name in parts} == dict(parts)
+        assert {name: self.reports[day].get(name, 0) for name in (*parts, *sides)} == dict(parts) | sides
         assert self.reports[day].get("closing", 0) == parts.total()
 
     def check_roll_forward(self):
@@ -160,6 +188,7 @@ def test_an_upserting_consumer_deducts_exactly_what_is_owed(billing, seed, resto
     assert not consumer.invoiced.keys() - consumer.settled
     assert consumer.deducted() == history.owed()
     assert {one.open for one in history.balances()} == {0}
+    history.check_documents(vendor.dated.values())
     if not restores:
         whole = history.check_roll_forward()
         assert (-whole["deducted"], -whole["paid_out"]) == (consumer.deducted(), history.paid)
@@ -181,31 +210,36 @@ def test_the_ledger_books_every_row_of_a_program_that_follows_approved_totals(bi
     assert consumer.deducted() == history.owed()
     assert {one.open for one in history.balances()} == {0}
     assert -history.check_roll_forward()["deducted"] == consumer.deducted()
+    history.check_documents(history.vendor.dated.values())
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_the_roll_forward_has_what_garants_own_invoices_deduct(billing, seed):
-    history, invoices = History(billing, seed), []
+    history, invoices, documents = History(billing, seed), [], []
     vendor = history.vendor
     vendor.work = lambda *_: None
 
     def issue(*_):
-        invoices.extend(vendor.issue(f"2025-{min(len(invoices) // 2 + 1, 12):02}-01"))
+        for invoice in vendor.issue(f"2025-{min(len(invoices) // 2 + 1, 12):02}-01"):
+            invoices.append(invoice)
+            documents.append((invoice.issued_on, -sum(line.amount for line in invoice.lines if line.credit)))
 
     def void(*_):
         for invoice in invoices[-1:]:
             vendor.void(invoice.number)
             invoices.remove(invoice)
+            documents.append((history.today(), sum(line.amount for line in invoice.lines if line.credit)))
 
     for _ in range(70):
         history.step(issue, issue, void, history.pay, history.undo_payout)
     deducted = sum(line.amount for one in invoices for line in one.lines if line.credit)
     assert format_amount(history.check_roll_forward()["deducted"]) == format_amount(deducted)
+    history.check_documents(documents)
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_the_imported_batches_deduct_exactly_what_is_owed(billing, seed):
-    history, imported, waiting = History(billing, seed), [], {}
+    history, imported, waiting, documents = History(billing, seed), [], {}, {}
     vendor, chance = history.vendor, history.chance
 
     def make(*_):
@@ -213,9 +247,8 @@ def test_the_imported_batches_deduct_exactly_what_is_owed(billing, seed):
         batched = {credit for credits in waiting.values() for credit in credits}
         credits = {one.credit: one.open for one in history.balances() if one.open > 0 and not one.held}
         if credits := {credit: amount for credit, amount in credits.items() if credit not in batched}:
-            waiting[make_batch(vendor.engine, credits, str(chance.random()), RULES.zone, vendor.clock)[0]] = (
-                credits
-            )
+            batch, _ = make_batch(vendor.engine, credits, str(chance.random()), RULES.zone, vendor.clock)
+            waiting[batch], documents[batch] = credits, (history.today(), sum(credits.values()))
 
     def settle(*_):
         for batch in list(waiting)[:1]:
@@ -225,10 +258,12 @@ def test_the_imported_batches_deduct_exactly_what_is_owed(billing, seed):
     def cancel(*_):
         for batch in list(waiting)[-1:]:
             assert cancel_batch(vendor.engine, batch, vendor.clock)
-            del waiting[batch]
+            del waiting[batch], documents[batch]
 
-    for _ in range(70):
+    for step in range(70):
         history.step(history.pay, history.undo_payout, make, make, make, settle, cancel)
+        if step % 35 == 34:  # while batches are open
+            history.check_documents(documents.values())
     history.cover_debts()
     for _ in range(2):
         while waiting:
@@ -238,3 +273,4 @@ def test_the_imported_batches_deduct_exactly_what_is_owed(billing, seed):
     assert (sum(imported), waiting) == (history.owed(), {})
     assert {one.open for one in history.balances()} == {0}
     assert -history.check_roll_forward()["deducted"] == sum(imported)
+    history.check_documents(documents.values())

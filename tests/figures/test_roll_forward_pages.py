@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+from datetime import date
 from html import unescape
 from types import SimpleNamespace
 
@@ -70,6 +71,7 @@ def figures(*arguments):
 
 def test_an_expected_credit_becomes_one_that_was_booked_later_and_nothing_else_changes(it):
     fixed = {"granted": "1250.50", "paid_out": "-50.00", "closing": "1200.50", "open": "1200.50"}
+    fixed["owed"] = "1200.50"
     assert figures() == fixed | {"expected": "3.29"}
     assert "expected" not in figures("--month", "2026-12")
     (concluded,) = granted(close_month(it.reported.story))
@@ -114,6 +116,7 @@ def test_each_figure_opens_its_rows_and_the_download_is_that_of_the_command(it):
             ("closing", "1200,50"),
             ("open", "1200,50"),
             ("expected", "3,29"),
+            ("owed", "1200,50"),
         )
     ]
     for language in LANGUAGES:
@@ -198,3 +201,39 @@ def test_a_restore_is_named_only_for_ranges_that_end_after_the_restored_records(
     with write_transaction(it.billing.engine) as connection:
         note_backdated(connection, 0)  # as after a restore into an empty database
     assert restores("2026-10") == {"2026-12-01": "2026-10-01"}
+
+
+def test_the_reconciliation_has_its_rows_on_the_page_and_in_the_files(it):
+    of_credit = it.billing.engine, "S-1", "S-1/uptime/2026-10"
+    settle_credit(
+        *of_credit,
+        Amount(100_00),
+        "A",
+        "-",
+        it.billing.clock,
+        document="X-1",
+        document_date=date(2026, 11, 30),
+    )
+    settle_credit(*of_credit, Amount(7_00), "B", "-", it.billing.clock, document="X-2")
+    (totals,) = rows_of(run("--csv").stdout_bytes)
+    assert [totals[name] for name in ("deducted", "booked_outside", "documents")] == [
+        "0.00",
+        *["-100.00"] * 2,
+    ]
+    assert list(totals)[:21:20] == ["currency", "rebuilt_since"]  # where release 0.5.0 had them
+    (row,) = rows_of(run("--csv", "--rows", "booked_outside").stdout_bytes)
+    assert (row["document"], row["day"], row["document_date"]) == ("X-1", "2026-12-01", "2026-11-30")
+    assert re.search(r"X-1 <small>dated 30.Nov", it.console.get(f"{PAGE}?figure=documents").text)
+    december = it.console.get(f"{PAGE}?from=2026-12-01&to=2026-12-31&figure=documents").text
+    assert ("of their booking: 1<" in december, "X-2 <small>date unknown" in december) == (True, True)
+    assert "without a date" in run("--month", "2026-12").stderr
+
+
+def test_a_program_of_release_0_5_meets_no_new_figure_among_all_rows(it):
+    assert {row["figure"] for row in BILLING.get("/roll-forward", figure="all")["rows"]} == {
+        "granted",
+        "paid_out",
+        "closing",
+        "open",
+        "expected",
+    }

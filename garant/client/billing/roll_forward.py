@@ -27,13 +27,19 @@ RollForwardFigure = Literal[
     "expected",
 ]
 ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure)
+ExtendedFigure = Literal["owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents"]
+"""The two sides of the closing balance, and the reconciliation of `deducted` with the documents' dates."""
+EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
+AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
+ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
 RollForwardKind = Literal["paid_before", "offset"]
 
 
 class RollForwardRowResponse(Answer):
-    figure: RollForwardFigure
+    figure: AnyFigure
     day: date | None = Field(
-        description="When it was booked or expired; of a balance, the credit's first day"
+        description="When it was booked or expired; of a balance, the credit's first day. Null for what is "
+        "not booked yet"
     )
     account: str
     name: str | None
@@ -43,6 +49,7 @@ class RollForwardRowResponse(Answer):
     amount: MoneyText
     document: str | None = Field(description="The number of the invoice or credit note that deducted it")
     kind: RollForwardKind | None = Field(description="Why a settlement has no document, if Garant knows")
+    document_date: date | None = Field(default=None, description="The date on `document`, if it is known")
 
 
 class RestoreResponse(Answer):
@@ -58,13 +65,19 @@ class RollForward(Answer):
     restores: list[RestoreResponse] = Field(description="The restores that may have changed the figures")
     currencies: dict[str, dict[str, MoneyText | None]] = Field(
         description="The figures by currency and name. A positive amount raises what you owe, so `opening` "
-        "and the eight movements add up to `closing`, as do `open`, `held` and `unclaimed`. `booked_later` "
-        "and `expected` are for the accrual, and can change"
+        "and the eight movements add up to `closing`, as do `open`, `held` and `unclaimed`, and `owed` and "
+        "`overpaid`. `booked_later` and `expected` are for the accrual. `deducted`, `dated_outside`, "
+        "`booked_outside` and `open_batches` add up to `documents`, the credits on the documents that are "
+        "dated in the range. The accrual and this reconciliation can change later"
     )
     expected_problem: str | None = Field(description="Why the figure `expected` is unknown, and so null")
     row_count: int = Field(description="The number of rows that the request chose, on all pages together")
     rows: list[RollForwardRowResponse]
     missing_usage: int = Field(default=0, description="How many usage fees credits lack, up to `last_day`")
+    undated: int = Field(
+        default=0,
+        description="How many rows of `documents` have no date, and count on the day of their booking",
+    )
 
 
 GET_ROLL_FORWARD = Endpoint("GET", "/roll-forward", RollForward)

@@ -4,6 +4,8 @@ from datetime import date
 
 import pytest
 
+from garant.client.billing.roll_forward import EXTENDED_FIGURES, ROLL_FORWARD_FIGURES
+from garant.errors import Conflict
 from garant.events.restatements import FIRST_RESTATED_INDEX
 from garant.money import format_amount, parse_amount
 from garant.time import DAY, parse_instant
@@ -13,6 +15,7 @@ from services.billing.credits.ledger import read_entries
 from services.billing.credits.roll_forward.store import compute_roll_forward, read_rows
 from services.billing.invoices.settlements import settle_credit, undo_settlement
 from services.billing.invoices.write_offs import write_off_credits
+from services.billing.transfers.batches.store import make_batch, reverse_batch, settle_batch
 from tests.billing.credits.test_built_in_terms import answer, miss_november
 from tests.billing.credits.test_write_offs import LOST
 from tests.billing.goodwill import give_goodwill, take_goodwill_back
@@ -27,10 +30,10 @@ def go_to(billing, day, time="12:00:00"):
     billing.clock.now = parse_instant(f"2026-{day}T{time}Z")
 
 
-def figures(billing, days, currency="CHF"):
+def figures(billing, days, currency="CHF", names=ROLL_FORWARD_FIGURES):
     """The figures that are not 0."""
     sums = billing.read(compute_roll_forward, *days, RULES.zone, billing.clock()).get(currency, {})
-    return {name: format_amount(amount) for name, amount in sums.items() if amount}
+    return {name: format_amount(amount) for name, amount in sums.items() if amount and name in names}
 
 
 def rows(billing, days, figure):
@@ -215,3 +218,79 @@ def test_what_an_ended_subscription_forfeits_is_written_off(billing):
     billing.book(credit("50.00", **LOST))
     write_off_credits(billing.engine, ["S-1"], RULES, billing.clock)
     assert rows(billing, JANUARY, "written_off") == [("01-15", "-30.00")]
+
+
+def reconciled(billing, days):
+    return figures(billing, days, names=("deducted", *EXTENDED_FIGURES[2:]))
+
+
+def deduct(billing, amount, key, day=None):
+    dated = {"document": "INV-1", "document_date": day and date.fromisoformat(f"2026-{day}")}
+    return settle_credit(
+        billing.engine, "S-1", CREDIT, parse_amount(amount), key, "-", billing.clock, **dated
+    )
+
+
+def test_what_is_owed_is_not_netted_against_what_was_overpaid(billing):
+    billing.book(credit("197.50", subscription="S-2"))
+    billing.book(credit("750.18"))
+    billing.settle(CREDIT, "750.18")
+    billing.book(credit("-750.18", total="0.00", revision=2))
+    sides = {"closing": "-552.68", "owed": "197.50", "overpaid": "-750.18"}
+    assert figures(billing, JANUARY, names=sides) == sides
+
+
+@ON_BOTH
+def test_an_invoice_of_the_31st_that_is_settled_on_the_1st_ties_to_its_own_month(billing):
+    billing.book(credit("50.00"))
+    go_to(billing, "02-01")
+    january = figures(billing, JANUARY)
+    deduct(billing, "50.00", "K", "01-31")
+    assert figures(billing, JANUARY) == january
+    assert reconciled(billing, JANUARY) == {"booked_outside": "-50.00", "documents": "-50.00"}
+    assert reconciled(billing, FEBRUARY) == {"deducted": "-50.00", "dated_outside": "50.00"}
+
+
+def test_a_mistyped_date_is_corrected_by_a_reversal_and_never_by_a_repeat(billing):
+    billing.book(credit("50.00"))
+    go_to(billing, "03-02")
+    deduct(billing, "50.00", "K", "01-03")
+    assert not deduct(billing, "50.00", "K")
+    with pytest.raises(Conflict, match="is booked with the date 2026-01-03"):
+        deduct(billing, "50.00", "K", "02-03")
+    deduct(billing, "-50.00", "K-void")
+    deduct(billing, "50.00", "K-again", "02-03")
+    assert [reconciled(billing, days).get("documents") for days in (JANUARY, FEBRUARY)] == [None, "-50.00"]
+
+
+@ON_BOTH
+def test_a_batch_counts_on_its_date_until_its_credit_notes_are_deleted(billing):
+    billing.start()
+    billing.book(credit("50.00"))
+    batch, _ = make_batch(billing.engine, {CREDIT: parse_amount("50.00")}, "K", RULES.zone, billing.clock)
+    go_to(billing, "02-03")
+    assert reconciled(billing, JANUARY) == {"open_batches": "-50.00", "documents": "-50.00"}
+    settle_batch(billing.engine, batch, billing.clock)
+    assert reconciled(billing, JANUARY) == {"booked_outside": "-50.00", "documents": "-50.00"}
+    go_to(billing, "03-03")
+    reverse_batch(billing.engine, batch, billing.clock)
+    assert reconciled(billing, JANUARY) == {}
+    assert reconciled(billing, MARCH) == {"deducted": "50.00", "dated_outside": "-50.00"}
+
+
+@pytest.mark.parametrize(
+    ("fields", "problem"),
+    [
+        ({"document": "INV-1", "document_date": "2025-01-14"}, "before the credit arose on 2025-11-01"),
+        ({"document": "INV-1", "document_date": "2026-12-31"}, "far in the future"),
+        ({"reason": "Paid", "document_date": "2026-01-14"}, "give the number of the document"),
+    ],
+)
+def test_the_api_refuses_a_date_that_cannot_be_right(billing, http, fields, problem):
+    billing.start()
+    billing.book(credit("50.00"))
+    path, body = "/subscriptions/S-1", {"settlement": "K", "credit": CREDIT, "amount": "50.00"}
+    answer = http.post(f"{path}/settlements", json=body | fields)
+    assert (answer.status_code, problem in answer.text) == (422, True)
+    http.post(f"{path}/settlements", json=body | {"document": "INV-1", "document_date": "2025-12-31"})
+    assert [one["document_date"] for one in http.get(f"{path}/ledger").json()] == [None, "2025-12-31"]

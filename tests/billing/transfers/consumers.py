@@ -23,7 +23,8 @@ class Vendor(Restorable):
 
     def __init__(self, billing, system=None):
         super().__init__(billing.engine, billing.clock, CREDITS_ONLY)
-        self.system, self.totals = system, {}
+        self.system, self.totals, self.dated = system, {}, {}
+        self.date_document = lambda _: None
         self.restart()
 
     def restart(self):
@@ -58,8 +59,12 @@ class Vendor(Restorable):
         self.restart()
 
     def report(self, credit, amount, key, document):
-        of_credit = credit.split("/")[0], credit, Amount(amount)
-        return settle_credit(self.engine, *of_credit, key, "deducted", self.clock, document=document)
+        """Settles a credit. `dated` keeps each document's date and what it deducts."""
+        of_credit = credit.split("/")[0], credit, Amount(amount), key, "deducted", self.clock
+        day = self.date_document(document)
+        is_new = settle_credit(self.engine, *of_credit, document=document, document_date=day)
+        self.dated[key] = day or local_date(self.clock(), RULES.zone), amount
+        return is_new
 
 
 class UpsertingConsumer:

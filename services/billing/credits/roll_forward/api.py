@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
-from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForward, RollForwardFigure
+from garant.client.billing.roll_forward import ALL_FIGURES, ROLL_FORWARD_FIGURES, AnyFigure, RollForward
 from garant.client.status.expected_credits import LIST_EXPECTED_CREDITS
 from garant.errors import InvalidRequest
 from garant.time import MINUTE
@@ -35,12 +35,13 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
     def show_roll_forward(
         first: Annotated[date | None, Query(alias="from")] = None,
         last: Annotated[date | None, Query(alias="to")] = None,
-        figure: Annotated[
-            RollForwardFigure | Literal["all"] | None, Query(description="Lists its rows")
-        ] = None,
+        figure: Annotated[AnyFigure | Literal["all"] | None, Query(description="Lists its rows")] = None,
         currency: Annotated[str | None, Query(description="Lists only the rows in this currency")] = None,
         offset: Annotated[int, Query(ge=0)] = 0,
         limit: Annotated[int | None, Query(ge=0, description="How many rows; all without it")] = None,
+        extended: Annotated[
+            bool, Query(description="Whether `all` includes `owed`, `overpaid` and the reconciliation")
+        ] = False,
     ) -> dict[str, Any]:
         """Shows how the balance of all credits changed from the day `from` through the day `to`, in each
         currency. Without both days, it covers the last month that has ended."""
@@ -63,8 +64,9 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             for one in expected
             if touches_range(one.period, first, last, zone)
         ]
-        chosen = [row for row in rows if figure in ("all", row.figure) and currency in (None, row.currency)]
-        chosen.sort(key=lambda row: (ROLL_FORWARD_FIGURES.index(row.figure), row.day or last, row.credit))
+        wanted = (ALL_FIGURES if extended else ROLL_FORWARD_FIGURES) if figure == "all" else (figure,)
+        chosen = [row for row in rows if row.figure in wanted and currency in (None, row.currency)]
+        chosen.sort(key=lambda row: (ALL_FIGURES.index(row.figure), row.day or last, row.credit))
         # Of several notes on one day, the one that reaches furthest back comes last, and so remains.
         restores.sort(key=lambda restore: -restore[1])
         end = day_start(last + _DAY, zone)
@@ -83,6 +85,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             "currencies": {name: {**sums, **unknown} for name, sums in sum_rows(rows).items()},
             "expected_problem": problem,
             "missing_usage": sum(one.month <= f"{last:%Y-%m}" for one in missing),
+            "undated": sum(row.figure == "documents" and not row.document_date for row in rows),
             "row_count": len(chosen),
             "rows": [row._asdict() | {"name": names.get(row.account)} for row in chosen[offset:][:limit]],
         }

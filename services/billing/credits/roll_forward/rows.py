@@ -1,7 +1,8 @@
 """Computes the rows of a roll-forward from the histories of credits. This module reads no clock and no
 database.
 
-Every fact counts on the local date on which billing recorded it, so the rows of a past day never change.
+Every fact counts on the local date on which billing recorded it, so the rows of a past day never change. Only
+the reconciliation with documents goes by the dates on those documents.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.client.billing.roll_forward import ROLL_FORWARD_FIGURES, RollForwardFigure, RollForwardKind
+from garant.client.billing.roll_forward import ALL_FIGURES, AnyFigure, RollForwardFigure, RollForwardKind
 from garant.events.billing import GOODWILL
 from services.billing.credits.balances import (
     UNDONE,
@@ -31,7 +32,7 @@ class RollForwardRow(NamedTuple):
     """A part of one figure. A positive `amount` (hundredths) raises what the vendor owes. `day` is the date
     of a movement, or on which a balance's credit was first booked."""
 
-    figure: RollForwardFigure
+    figure: AnyFigure
     day: date | None
     account: str
     subscription: str
@@ -40,6 +41,7 @@ class RollForwardRow(NamedTuple):
     amount: int
     document: str | None = None
     kind: RollForwardKind | None = None
+    document_date: date | None = None
 
 
 class CreditHistory(Struct):
@@ -63,19 +65,13 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
     history = replace(history, booked_on=list(accumulate(history.booked_on, max)))
     of, since = history.entries[0], history.booked_on[0]
 
-    def row(figure: RollForwardFigure, day: date, amount: int, document: str | None = None) -> RollForwardRow:
-        return RollForwardRow(
-            figure, day, of.account, of.subscription, of.credit, of.currency, amount, document
-        )
+    def row(figure: AnyFigure, day: date, amount: int) -> RollForwardRow:
+        return RollForwardRow(figure, day, of.account, of.subscription, of.credit, of.currency, amount)
 
     opening, expired = _split_balance(history, first - _DAY)
     if any(opening.values()):
         yield row("opening", since, sum(opening.values()))
-    for entry, day, figure in zip(
-        history.entries, history.booked_on, _classify(history.entries), strict=True
-    ):
-        if first <= day <= last:
-            yield row(figure, day, entry.amount, _name_document(entry))._replace(kind=_name_kind(entry))
+    yield from (one for one in _list_movements(history) if one.day and first <= one.day <= last)
     if deadlines := {entry.claim_until for entry in history.entries if entry.claim_until}:
         days = {*history.booked_on, history.claimed_on, *(day + _DAY for day in deadlines if day < last)}
         for day in sorted(day for day in days if first <= day <= last):
@@ -84,8 +80,40 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
                 yield row("expired", day, before - expired)
     closing, _ = _split_balance(history, last)
     if any(closing.values()):
-        yield row("closing", since, sum(closing.values()))
+        yield row("closing", since, total := sum(closing.values()))
         yield from (row(part, since, amount) for part, amount in closing.items() if amount)
+        yield row("owed" if total > 0 else "overpaid", since, total)
+
+
+def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
+    """Yields a credit's deductions on the documents that are dated from `first` through `last`, and the rows
+    that explain why these differ from the deductions that were booked on those days.
+
+    A document whose date is unknown counts on the day of its booking. An offset is on no document, but the
+    offsets of one day add up to 0.
+    """
+    for row, booked_on in zip(_list_movements(history), history.booked_on, strict=True):
+        if row.figure != "deducted" or row.day is None:
+            continue
+        is_booked, is_dated = (first <= day <= last for day in (row.day, row.document_date or booked_on))
+        if is_booked and not is_dated:
+            yield row._replace(figure="dated_outside", amount=-row.amount)
+        if is_dated and not is_booked:
+            yield row._replace(figure="booked_outside")
+        if is_dated and row.kind != "offset":
+            yield row._replace(figure="documents")
+
+
+def _list_movements(history: CreditHistory) -> Iterator[RollForwardRow]:
+    """Yields a row for each ledger entry. No row has an earlier day than the one before it."""
+    days = accumulate(history.booked_on, max)
+    for entry, day, figure in zip(history.entries, days, _classify(history.entries), strict=True):
+        # Garant books its own documents when it issues them.
+        dated = day if entry.invoice or entry.credit_note else entry.document_date
+        of_credit = entry.account, entry.subscription, entry.credit, entry.currency
+        yield RollForwardRow(
+            figure, day, *of_credit, entry.amount, _name_document(entry), _name_kind(entry), dated
+        )
 
 
 def _split_balance(history: CreditHistory, day: date) -> tuple[dict[RollForwardFigure, int], int]:
@@ -151,6 +179,6 @@ def sum_rows(rows: Iterable[RollForwardRow]) -> dict[str, dict[str, int]]:
     sums: dict[str, dict[str, int]] = {}
     for row in rows:
         if row.currency not in sums:
-            sums[row.currency] = dict.fromkeys(ROLL_FORWARD_FIGURES, 0)
+            sums[row.currency] = dict.fromkeys(ALL_FIGURES, 0)
         sums[row.currency][row.figure] += row.amount
     return dict(sorted(sums.items()))

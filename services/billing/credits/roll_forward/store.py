@@ -12,10 +12,24 @@ from sqlalchemy import Connection, func, select
 from garant.events.billing import GOODWILL
 from garant.time import Instant
 from services.billing.credits.balances import PRICE
+from services.billing.credits.batch_lines import IS_OPEN, batch_date
 from services.billing.credits.ledger import read_unreleased_entries
-from services.billing.credits.roll_forward.rows import CreditHistory, RollForwardRow, list_rows, sum_rows
+from services.billing.credits.roll_forward.rows import (
+    CreditHistory,
+    RollForwardRow,
+    list_rows,
+    reconcile_documents,
+    sum_rows,
+)
 from services.billing.subscriptions.store import read_subscription_pages
-from services.billing.tables import MAX_IN_QUERY, claims, earlier_reviews, ledger_entries, releases
+from services.billing.tables import (
+    MAX_IN_QUERY,
+    batch_lines,
+    claims,
+    earlier_reviews,
+    ledger_entries,
+    releases,
+)
 from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import credit_day, period_dates
 
@@ -26,7 +40,7 @@ _latest = func.max(_entry.booked_at).over(
 )
 _DATED = (
     select(*_entry["account", "subscription", "credit", "currency", "amount", "kind", "cause", "period"])
-    .add_columns(_latest.label("at"))
+    .add_columns(_latest.label("at"), _entry.booked_at, _entry.document_date)
     .where(_entry.cause != PRICE)
     .subquery()
     .c
@@ -51,6 +65,7 @@ def read_rows(
     through = min(last, today)
     start, end = day_start(min(first, today), zone), day_start(through + _DAY, zone)
     in_range = _DATED.at >= start if last >= today else _DATED.at.between(start, end - 1)
+    in_range |= _DATED.booked_at.between(start, end - 1) | _DATED.document_date.between(first, last)
     moved_or_open = (
         select(_DATED.subscription, _DATED.credit)
         .group_by(_DATED.subscription, _DATED.credit)
@@ -59,12 +74,11 @@ def read_rows(
         )
     )
     credits = [(row.subscription, row.credit) for row in connection.execute(moved_or_open)]
-    rows = [
-        row
-        for offset in range(0, len(credits), MAX_IN_QUERY)
-        for history in _read_histories(connection, credits[offset : offset + MAX_IN_QUERY], zone, today)
-        for row in list_rows(history, min(first, today + _DAY), through)
-    ]
+    rows = list(_read_open_batches(connection, first, last))
+    for offset in range(0, len(credits), MAX_IN_QUERY):
+        for history in _read_histories(connection, credits[offset : offset + MAX_IN_QUERY], zone, today):
+            rows += list_rows(history, min(first, today + _DAY), through)
+            rows += reconcile_documents(history, first, last)
     return [*rows, *_read_booked_later(connection, first, last, zone, today)] if last < today else rows
 
 
@@ -91,6 +105,15 @@ def _read_histories(
     for review in connection.execute(reviews.order_by(earlier_reviews.c.sequence)):
         histories[review.credit].earlier_reviews.append((day_of(review.until), review.entry, review.reason))
     return [histories[credit] for _, credit in credits]
+
+
+def _read_open_batches(connection: Connection, first: date, last: date) -> Iterator[RollForwardRow]:
+    """Yields the credit notes that are dated in the range, but whose batch nobody has settled yet."""
+    for line in connection.execute(select(batch_lines).where(IS_OPEN)):
+        if first <= (day := batch_date(line.batch)) <= last:
+            of_credit = line.account, line.subscription, line.credit, line.currency
+            row = RollForwardRow("open_batches", None, *of_credit, -line.amount, line.number, None, day)
+            yield from (row, row._replace(figure="documents"))
 
 
 def _read_booked_later(

@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client.billing.roll_forward import GET_ROLL_FORWARD, ROLL_FORWARD_FIGURES
+from garant.client.billing.roll_forward import ALL_FIGURES, GET_ROLL_FORWARD
 from services.console.pages.forms import Form
 from services.console.screens.reports.periods import first_day, list_usual_periods
 from services.console.screens.reports.report import SCREEN, guess_csv_format
@@ -21,6 +21,15 @@ from shared.user_input.dates import read_date
 _MAX_ROWS = 100
 _TIMEOUT_S = 60
 """A year of a large ledger takes longer than other pages wait."""
+_DIFFERENCES = ("dated_outside", "booked_outside", "open_batches")
+_GROUPS = {
+    "movements": ALL_FIGURES[: ALL_FIGURES.index("closing") + 1],
+    "closing_sides": ("owed", "overpaid"),
+    "closing_parts": ("open", "held", "unclaimed"),
+    "accrual": ("booked_later", "expected"),
+}
+"""The figures under each heading of the table."""
+_RECONCILIATION = {"reconciliation": ("deducted", *_DIFFERENCES, "documents")}
 
 
 @SCREEN.get("/roll-forward")
@@ -37,24 +46,28 @@ def show_roll_forward(
     if form.errors:
         return request.render("roll_forward.html", 422, report=None, periods=periods, scope=days)
     scope, offset = {"from": str(first), "to": str(last)}, max(offset, 0)
-    figure = figure if figure in ("all", *ROLL_FORWARD_FIGURES) else ""
+    figure = figure if figure in ("all", *ALL_FIGURES) else ""
     chosen = {**scope, "figure": figure, "currency": currency}
     query: dict[str, Any] = {name: value for name, value in chosen.items() if value}
     if csv_format in CSV_FORMATS:
-        report = request.billing.call(GET_ROLL_FORWARD, **query, timeout_s=_TIMEOUT_S)
+        report = request.billing.call(GET_ROLL_FORWARD, **query, extended=True, timeout_s=_TIMEOUT_S)
         name = f"roll-forward-{figure or 'totals'}-{first}-to-{last}.csv"
         headers = {"Content-Disposition": f'attachment; filename="{name}"'}
         return Response(
             write_roll_forward_csv(report, csv_format, figure), media_type="text/csv", headers=headers
         )
     report = request.billing.call(
-        GET_ROLL_FORWARD, **query, offset=offset, limit=_MAX_ROWS, timeout_s=_TIMEOUT_S
+        GET_ROLL_FORWARD, **query, extended=True, offset=offset, limit=_MAX_ROWS, timeout_s=_TIMEOUT_S
     )
     following = urlencode({**query, "offset": offset + _MAX_ROWS}) + "#results"
     has_unclaimed = any({one["expired"], one["unclaimed"]} != {"0.00"} for one in report.currencies.values())
+    # Garant books its own invoices on their dates, so they leave nothing to reconcile.
+    differs = any(one.get(name) != "0.00" for one in report.currencies.values() for name in _DIFFERENCES)
+    reconciles = differs or report.undated or not request.uses("invoicing")
     return request.render(
         "roll_forward.html",
         report=report,
+        groups=_GROUPS | _RECONCILIATION if reconciles else _GROUPS,
         has_claims=has_unclaimed or request.uses("claims"),
         periods=periods,
         scope=scope,
