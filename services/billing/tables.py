@@ -555,10 +555,11 @@ credit_conditions = Table(
     Column("needs_claim", Boolean, nullable=False),
     Column("claim_until", Date),
     Column("forfeits", Boolean, nullable=False),
+    Column("is_renewed", Boolean),
     CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
 )
 """The credit revisions in the ledger that must be claimed (`claim_until` NULL: at any time), or that are
-forfeited when the subscription ends."""
+forfeited when the subscription ends. `is_renewed`: the time to claim runs from a decision of staff."""
 
 claims = Table(
     "claims",

@@ -44,6 +44,7 @@ def upgrade() -> None:
     op.add_column("ledger_entries", sa.Column("declined_revision", sa.Integer()))
     op.add_column("ledger_entries", sa.Column("document_date", sa.Date()))
     op.add_column("credit_events", sa.Column("author", sa.String(200)))
+    op.add_column("credit_conditions", sa.Column("is_renewed", sa.Boolean()))
     dialect = op.get_bind().dialect.name
     day = _BATCH_DAY if dialect == "sqlite" else f"CAST({_BATCH_DAY} AS date)"
     fields = {
