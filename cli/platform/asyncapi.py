@@ -29,7 +29,7 @@ from garant.events.origin import ORIGIN
 from garant.money import Amount
 from garant.terms import Terms
 from garant.time import Instant
-from shared.kafka.cloudevents import AUTHOR, DEAD_LETTER_REASON
+from shared.kafka.cloudevents import AUTHOR, CLAIM_UNTIL, DEAD_LETTER_REASON
 from shared.kafka.permissions import ACCESSES, Access
 from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings
@@ -72,6 +72,12 @@ _HEADERS = {
             "highest one of each stream, and drop what they have seen.",
         },
         AUTHOR: {"type": "string", "description": "The staff id of the person who caused the event."},
+        CLAIM_UNTIL: {
+            "type": "string",
+            "format": "date",
+            "description": "On a credit that a correction or a change of an exclusion has granted: the last "
+            "day for its claim, unless the customer has had a chance to claim it before.",
+        },
         TRACEPARENT: {
             "type": "string",
             "pattern": "^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}",

@@ -2228,6 +2228,11 @@ components:
         author:
           type: string
           description: The staff id of the person who caused the event.
+        claim_until:
+          type: string
+          format: date
+          description: 'On a credit that a correction or a change of an exclusion has granted: the last day for
+            its claim, unless the customer has had a chance to claim it before.'
         traceparent:
           type: string
           pattern: ^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}

@@ -21,10 +21,11 @@ from aiokafka.errors import KafkaError
 from prometheus_client import Counter
 from sqlalchemy import Engine
 
-from garant.events import MonthClosed
+from garant.events import Credit, MonthClosed
 from garant.events.codec import Undecodable, decode_credit
 from garant.events.origin import Origin
 from services.billing import metrics
+from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.holds.unconfirmed import OutageCheck
 from services.billing.credits.ledger import ReceivedCredit, book_credits
@@ -122,7 +123,7 @@ class _Consumer:
     async def handle_credits(self, records: list[KafkaRecord]) -> None:
         """Books credits in the ledger, in one transaction."""
         readable = [
-            (record, ReceivedCredit(credit, record.value or b"", _origin(record, CREDITS)))
+            (record, _receive(credit, record))
             for record in records
             if (credit := await self._decode(record, CREDITS, decode_credit, metrics.CREDITS)) is not None
         ]
@@ -186,6 +187,11 @@ class _Consumer:
                 store_closed_months, self._engine, closed, name, ends[one] - 1, self._clock
             )
             log.info("billing.months.closed", partition=one.partition, months=len(closed))
+
+
+def _receive(credit: Credit, record: KafkaRecord) -> ReceivedCredit:
+    renewal = read_renewal(to_record(record).headers)
+    return ReceivedCredit(credit, record.value or b"", _origin(record, CREDITS), renewal=renewal)
 
 
 def _origin(record: KafkaRecord, topic: Topic) -> str:

@@ -15,6 +15,8 @@ from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 
 AUTHOR = "author"
 """The header with the staff id of whoever caused the event. Only staff see it."""
+CLAIM_UNTIL = "claim_until"
+"""The header of a credit that a decision of staff has granted, with a renewed last day for its claim."""
 PUBLISH_SOURCE = "/garant/publish"
 """The `ce_source` of the events that commands publish."""
 DEAD_LETTER_REASON = "reason"

@@ -99,6 +99,8 @@ class LedgerEntry(Struct, frozen=True):
     """The last revision that the credit had when this entry changed how much of it is declined."""
     document_date: date | None = None
     """The date on the other billing system's `document`, if billing was told."""
+    is_renewed: bool = False
+    """Whether the time to claim this revision runs from the decision of staff that made it claimable."""
 
     def __post_init__(self) -> None:
         if self.purpose is None and self.kind in ("settlement", "write-off"):

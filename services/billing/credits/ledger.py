@@ -138,6 +138,7 @@ _derived: dict[str, ColumnElement[Any]] = {
     "review": case((NEEDS_REVIEW, credit_reviews.c.reason), (HAS_CLAIM_HOLD, "claim")),
     "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
     "claim_until": credit_conditions.c.claim_until,
+    "is_renewed": func.coalesce(credit_conditions.c.is_renewed, false()),
     "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
     "claimed": case((credit_conditions.c.needs_claim, IS_CLAIMED), else_=false()),
 }
@@ -217,13 +218,14 @@ def read_unreleased_entries(
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
     the record's position in Kafka. Goodwill comes from a `decision` instead, and `was_held` says that a limit
-    held it before a restore."""
+    held it before a restore. `renewal` is the last day for a claim that the record's header offers."""
 
     credit: Credit
     record: bytes
     origin: str
     decision: CreditDecision | None = None
     was_held: bool = False
+    renewal: date | None = None
 
     @property
     def content(self) -> str:
@@ -242,9 +244,11 @@ def book_credit(
     clock: Clock,
     limits: CreditLimits,
     offsets: Mapping[str, int] | None = None,
+    renewal: date | None = None,
 ) -> BookingResult:
     """Books one credit, see `book_credits` and `ReceivedCredit`."""
-    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits, offsets)[0]
+    received = ReceivedCredit(credit, record, origin, renewal=renewal)
+    return book_credits(engine, [received], clock, limits, offsets)[0]
 
 
 def book_credits(
@@ -384,7 +388,7 @@ def _book(
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
-            conditions = keep_deadline(credit, deadlines[credit.subscription], limits.zone)
+            conditions = keep_deadline(credit, deadlines[credit.subscription], limits.zone, day, one.renewal)
             values = _entry_values(credit, now) | conditions
             before = next(iter(compute_balances(of_credit)), None)
             was_declined = credit.credit in replacements or (before and before.decline_reason)

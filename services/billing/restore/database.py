@@ -30,6 +30,7 @@ from garant.events.codec import Undecodable, decode_billing_event, decode_credit
 from garant.events.origin import Origin
 from garant.time import Instant
 from services.billing.credits.batch_lines import restore_line
+from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.goodwill import restore_goodwill
 from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
@@ -270,7 +271,9 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
                 note_backdated(connection, record.timestamp_ms)
-            book_credit(engine, credit, value, origin, granted_at, limits)
+            book_credit(
+                engine, credit, value, origin, granted_at, limits, renewal=read_renewal(record.headers)
+            )
     book_goodwill(until=inf)
     for subscription, credit in credits:
         with write_transaction(engine) as connection:

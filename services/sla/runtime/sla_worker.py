@@ -11,6 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import date
 from functools import partial
 from typing import Any
 
@@ -31,10 +32,11 @@ from services.sla.runtime.journal_entries import RULES
 from services.sla.runtime.journal_writer import JournalWriter, WrittenPartition, now_ms
 from services.sla.runtime.newer_python import acceptance_may_differ, find_restatements, is_of_earlier_rules
 from services.sla.runtime.partition_ownership import PartitionOwnership
+from services.sla.runtime.renewed_deadlines import apply_entry
 from services.sla.runtime.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.runtime.state_store import StateStore
 from shared.kafka.blocking_reader import read_topic, to_record
-from shared.kafka.cloudevents import origin_scope, source_of
+from shared.kafka.cloudevents import CLAIM_UNTIL, origin_scope, source_of
 from shared.kafka.ordered_producer import OutgoingRecord, append_by_key
 from shared.kafka.topic_reader import KafkaRecord
 from shared.runtime.failpoints import failpoint
@@ -173,7 +175,7 @@ class SlaWorker:
                 continue
             if record.offset < partition.end and not partition.is_restated:
                 self._restate(applied, partition, record)
-            emitted = partition.projection.apply(record.offset, record.value or b"")
+            emitted, renewed = apply_entry(partition.projection, record.offset, record.value or b"")
             if (origin := origin_of(record.headers)) is not None:
                 source = source_of(record.headers)
                 scope = origin_scope(source.stream, source.partition, origin, record.partition)
@@ -183,7 +185,7 @@ class SlaWorker:
                 applied.oldest = min(applied.oldest, record.timestamp)
                 cause = cause_of(record, JOURNAL.name)
                 for event, data in emitted:
-                    self._add_outgoing(applied, record, cause, event, data)
+                    self._add_outgoing(applied, record, cause, event, data, renewed.get(event.journal))
         for partition in self.partitions.values():
             partition.next_due = partition.projection.next_due
         return applied
@@ -199,11 +201,19 @@ class SlaWorker:
             partition.is_restated = True
 
     def _add_outgoing(
-        self, applied: AppliedEntries, entry: Any, cause: Cause, event: EmittedEvent, data: bytes
+        self,
+        applied: AppliedEntries,
+        entry: Any,
+        cause: Cause,
+        event: EmittedEvent,
+        data: bytes,
+        renewal: date | None = None,
     ) -> None:
         origin = Origin(JOURNAL.name, entry.partition, event.journal.offset, event.journal.index)
         record = tracing.outgoing_event(event, data, SOURCE, cause, origin, entry.timestamp, applied.spans)
         record.headers[RULES] = str(rules_version.RULES_VERSION)
+        if renewal is not None:
+            record.headers[CLAIM_UNTIL] = str(renewal)
         topic = self._settings.topic(TOPIC_OF[type(event)])
         applied.outgoing.setdefault(topic, []).append(record)
         metrics.count_event(event)

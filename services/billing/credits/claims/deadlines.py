@@ -1,54 +1,114 @@
-"""Keeps a correction or an exclusion from shortening the claim deadline of an outage credit.
+"""Decides the last day for a claim where it is later than the credit's calculation states.
 
-The SLA service derives that deadline from the outage's present end, and an outage whose start has moved earns
-a credit with another id. Only the ledger knows which deadline the customer had before.
+The SLA service derives the deadline from the end of the period or outage. A correction or an exclusion must
+not shorten it, although an outage whose start has moved earns a credit with another id. And a credit that
+such a decision first makes claimable gets the full time, which the SLA service offers as a renewed deadline.
+Only the ledger knows which deadline and which chance to claim the customer had before.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import date
-from typing import Any
+from typing import Any, NamedTuple
 
 from sqlalchemy import Connection, select
 
 from garant.events import Credit
 from garant.events.codec import decode_ledger_record
 from services.billing.credits.conditions import read_conditions
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import credit_conditions, ledger_entries
+from shared.calendar import local_date
+from shared.kafka.cloudevents import CLAIM_UNTIL
 from shared.terms.credit_periods import credit_day, period_dates
 
-Deadlines = list[tuple[Credit, date]]
-"""The booked revisions of a subscription's credits, each with its last day for a claim."""
+
+class BookedRevision(NamedTuple):
+    """A revision in the ledger. `until` is its last day for a claim, if it has one."""
+
+    credit: Credit
+    until: date | None
+    is_renewed: bool
+    booked_on: date
+
+
+Deadlines = list[BookedRevision]
+"""The booked revisions of a subscription's credits."""
+
+
+def read_renewal(headers: Mapping[str, str]) -> date | None:
+    """The renewed deadline in the headers of a record of sla.credits, if there is one that can be read."""
+    try:
+        return date.fromisoformat(headers.get(CLAIM_UNTIL, ""))
+    except ValueError:
+        return None
 
 
 def read_deadlines(connection: Connection, credits: Sequence[Credit]) -> defaultdict[str, Deadlines]:
-    """The deadlines of each subscription that has an outage credit to be claimed among `credits`."""
-    found, c, until = defaultdict[str, Deadlines](list), ledger_entries.c, credit_conditions.c.claim_until
-    if ids := {one.subscription for one in credits if one.cause == "outage" and "claim" in one.calculation}:
-        query = select(c.subscription, c.record, until).join_from(ledger_entries, credit_conditions)
-        for id, record, day in connection.execute(query.where(c.subscription.in_(ids), until.is_not(None))):
-            found[id].append((decode_ledger_record(record.encode()), day))
+    """The booked revisions of each subscription that has a credit to be claimed among `credits`."""
+    found, c = defaultdict[str, Deadlines](list), ledger_entries.c
+    if ids := {one.subscription for one in credits if "claim" in one.calculation}:
+        zone = accepted_terms(connection).zone
+        query = select(c.record, c.booked_at, *credit_conditions.c["claim_until", "is_renewed"])
+        query = query.outerjoin_from(ledger_entries, credit_conditions)
+        query = query.where(c.subscription.in_(ids), c.kind == "credit")
+        for record, at, until, is_renewed in connection.execute(query):
+            one = decode_ledger_record(record.encode())
+            found[one.subscription].append(BookedRevision(one, until, bool(is_renewed), local_date(at, zone)))
     return found
 
 
-def keep_deadline(credit: Credit, booked: Deadlines, zone: str) -> dict[str, Any]:
-    """Returns the conditions of a new revision, and adds the revision to `booked`. An outage credit gets the
-    latest deadline of all revisions that it replaces, if that is later than its own."""
-    conditions = read_conditions(credit)
+def keep_deadline(
+    credit: Credit, booked: Deadlines, zone: str, today: date = date.max, renewal: date | None = None
+) -> dict[str, Any]:
+    """Returns the conditions of a revision that is booked `today`, and adds the revision to `booked`.
+
+    Its deadline is the latest of these: its own, that of any revision that an outage credit replaces, one
+    that was renewed before, and the offered `renewal` if the customer had no chance to claim the credit.
+    """
+    conditions, is_renewed = read_conditions(credit), False
     if until := conditions.get("claim_until"):
-        earlier = (day for one, day in booked if credit.cause == "outage" and _replaces(credit, one, zone))
-        conditions["claim_until"] = max([until, *earlier])
-        booked.append((credit, conditions["claim_until"]))
-    return conditions
+        earlier = {one.credit.credit for one in booked if _is_same_credit(credit, one.credit)}
+        own = [one for one in booked if one.credit.credit in earlier]
+        renewed = [one.until for one in own if one.is_renewed]
+        if renewal and not any(_had_chance(credit, one, own) for one in own):
+            renewed.append(renewal)
+        kept = (one.until for one in booked if one.until and _replaces(credit, one.credit, zone))
+        conditions["claim_until"], is_renewed = max([until, *kept, *renewed]), bool(renewed)
+    booked.append(BookedRevision(credit, conditions.get("claim_until"), is_renewed, today))
+    return conditions and conditions | {"is_renewed": is_renewed}
+
+
+def _had_chance(new: Credit, earlier: BookedRevision, booked: Deadlines) -> bool:
+    """Whether the revision `earlier` was in force at the end of its last day for a claim, or stayed in force
+    until the journal entry that grants `new`. Otherwise its time was cut short by another revision."""
+    following = earlier.credit.credit, earlier.credit.revision + 1
+    return earlier.until is not None and not any(
+        (one.credit.credit, one.credit.revision) == following
+        and one.credit.journal.offset != new.journal.offset
+        and one.booked_on <= earlier.until
+        for one in booked
+    )
+
+
+def _is_same_credit(credit: Credit, earlier: Credit) -> bool:
+    both_outages = credit.cause == earlier.cause == "outage"
+    return credit.credit == earlier.credit or (both_outages and _overlap(credit, earlier))
 
 
 def _replaces(outage: Credit, earlier: Credit, zone: str) -> bool:
+    if outage.cause != "outage":
+        return False
     if (outage.terms, outage.calculation.get("plan")) != (earlier.terms, earlier.calculation.get("plan")):
         return False  # undoing a mistaken change of plan also undoes its deadline
     if dates := period_dates(earlier.period):  # an outage that has become long leaves its period's credit
         is_added = outage.amount == outage.total and outage.journal.offset > earlier.journal.offset
         return is_added and dates[0] <= (credit_day(outage.period, zone) or date.min) < dates[1]
-    ends = (str(one.calculation.get("ends_at", "")) for one in (outage, earlier))
-    return max(outage.period, earlier.period) < min(ends)
+    return _overlap(outage, earlier)
+
+
+def _overlap(outage: Credit, other: Credit) -> bool:
+    ends = (str(one.calculation.get("ends_at", "")) for one in (outage, other))
+    return max(outage.period, other.period) < min(ends)

@@ -1,0 +1,96 @@
+"""Gives the full time for a claim to credits that only a decision of staff has brought about.
+
+Such a decision is a correction, or a change to what is excluded. It can grant a credit whose deadline is long
+over. The events of stored histories must keep their bytes, so the new deadline travels in a header. Billing
+applies it unless the customer has had a chance to claim the credit before.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import date
+
+from garant import events
+from garant.events import Credit, EmittedEvent, Event, JournalPosition
+from garant.events.codec import Undecodable, decode_entry, decode_event
+from garant.terms import Claim
+from garant.time import parse_instant
+from services.sla.projections.engine.sla_projection import SlaProjection
+from services.sla.projections.measures.availability import SubscriptionView
+from services.sla.projections.measures.credit_keys import granted_like, outage_key, response_key, uptime_key
+from services.sla.projections.measures.subscriptions import all_targets
+from services.sla.projections.promises.uptime import closes_at
+from shared.calendar import add_months, day_start, local_date
+from shared.terms.credit_periods import period_dates, read_period
+
+_DECISIONS = (
+    events.DowntimeCorrected,
+    events.DowntimeExcluded,  # it can replace an exclusion with a shorter one
+    events.ExclusionWithdrawn,
+    events.MaintenanceCancelled,
+)
+
+
+def apply_entry(
+    projection: SlaProjection, offset: int, data: bytes
+) -> tuple[list[tuple[EmittedEvent, bytes]], dict[JournalPosition, date]]:
+    """Applies a journal record. Returns what `SlaProjection.apply` returns, and the renewed last days for
+    claims by the positions of their credits."""
+    history = projection.history
+    held, previous_at = history.held, history.recorded_at
+    emitted, renewed = projection.apply(offset, data), dict[JournalPosition, date]()
+    if not (grants := [one for one, _ in emitted if isinstance(one, Credit) and _is_claimable_grant(one)]):
+        return emitted, renewed
+    applied: list[Event] = list(held.corrections.values()) if held and not history.held else []
+    with suppress(Undecodable):  # the event was rejected, and only the time has passed
+        applied.append(decode_event(decode_entry(data).event))
+    decided = {one.target for one in applied if isinstance(one, _DECISIONS)}
+    imported = {one.target for one in applied if isinstance(one, events.DowntimeCorrected) and one.imported}
+    for credit in grants:
+        view = SubscriptionView(history.subscriptions[credit.subscription], history.targets, history.terms)
+        targets, claim = all_targets(view.subscription), _find_claim(view, credit)
+        if claim and targets & decided and not targets & imported:
+            until = claim.deadline(local_date(history.recorded_at, view.zone))
+        else:
+            until = renew_at_close(view, credit, previous_at, history.recorded_at)
+        if until is not None:
+            renewed[credit.journal] = until
+    return emitted, renewed
+
+
+def _is_claimable_grant(credit: Credit) -> bool:
+    return credit.amount == credit.total > 0 and "claim" in credit.calculation
+
+
+def renew_at_close(view: SubscriptionView, credit: Credit, previous_at: int, now: int) -> date | None:
+    """Returns the new last day for the credit of a period that closes between `previous_at` and `now` (ms).
+
+    Under `from: outage`, the time to claim runs while the period is still open. If staff made downtime count
+    after that time had begun, it runs anew from the close, because the customer is only told then.
+    """
+    claim, dates = _find_claim(view, credit), period_dates(credit.period)
+    if not (claim and dates and claim.runs_from == "outage" and _is_claimable_grant(credit)):
+        return None
+    if closes_at(view, add_months(dates[1], -1)) <= previous_at:
+        return None
+    decisions = list[tuple[int, int, int]]()
+    for timeline in map(view.timeline, all_targets(view.subscription)):
+        added = (one for one in timeline.corrections if one.state == "down" and not one.imported)
+        own = (one for one in timeline.exclusions.values() if one.concerns(credit.subscription))
+        decisions += [(one.starts_at, one.ends_at, one.at) for one in added]
+        decisions += [(one.starts_at, one.ends_at, one.withdrawn_at) for one in own if one.withdrawn_at]
+    start, end = (day_start(day, view.zone) for day in dates)
+    days = (local_date(at, view.zone) for since, until, at in decisions if since < end and start < until)
+    is_cut_short = any(str(claim.deadline(day)) > credit.calculation["claim"]["until"] for day in days)
+    return claim.deadline(local_date(now, view.zone)) if is_cut_short else None
+
+
+def _find_claim(view: SubscriptionView, credit: Credit) -> Claim | None:
+    if period := read_period(credit.period):
+        key = uptime_key(view, period)
+    elif credit.cause == "outage":
+        key = outage_key(parse_instant(credit.period))
+    else:
+        ticket = credit.credit.removeprefix(f"{credit.subscription}/response/")
+        key = response_key(ticket, parse_instant(credit.period))
+    return granted_like(view.subscription, key)[key.entry].claim
