@@ -135,18 +135,22 @@ def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) 
 
 def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
     """The credits but those for time before their subscription was entered, and for months that ended before
-    the emails were switched on."""
+    the emails were switched on. A credit with a renewed deadline is never history: it is lost unless the
+    customer hears of it."""
     switch = find_switched_on(connection, "credits")
     if switch is None:
         return []
     entered_at, recent = read_entered_at(connection, subscriptions), []
-    for balance in compute_balances(read_entries(connection, *subscriptions)):
+    entries = read_entries(connection, *subscriptions)
+    renewed = {one.credit for one in entries if one.is_renewed}
+    for balance in compute_balances(entries):
         if (first_day := credit_day(balance.period, zone)) is None:
             continue
         dates = period_dates(balance.period)
         ends_at = day_start(dates[1] if dates else next_month(first_day), zone)
         arose_at = ends_at - 1 if dates else parse_instant(balance.period)
-        if ends_at > switch.done_until and arose_at >= entered_at[balance.subscription]:
+        is_recent = ends_at > switch.done_until and arose_at >= entered_at[balance.subscription]
+        if is_recent or balance.credit in renewed:
             recent.append(replace(balance, owed=read_owed(connection, balance)))
     return recent
 
