@@ -243,6 +243,14 @@ class GoodwillSums(Answer):
     accounts: dict[str, dict[str, MoneyText]]
 
 
+class ProposedDeadline(Answer):
+    """The last day for a claim that a proposed credit would get."""
+
+    credit: str
+    claim_until: date
+    is_over: bool
+
+
 class LimitPreviewResponse(Answer):
     held: list[str] = Field(
         description="The ids of the credits that the request's `revisions` would put on hold"
@@ -288,6 +296,7 @@ WITHDRAW_GOODWILL = Endpoint("POST", "/goodwill/withdrawals", GoodwillResponse)
 SUM_GOODWILL = Endpoint("GET", "/goodwill", GoodwillSums)
 WITHDRAW_DECLINES = Endpoint("POST", "/declines/withdrawals", DeclinedResponse)
 PREVIEW_LIMITS = Endpoint("POST", "/credit-limits/preview", LimitPreviewResponse)
+PREVIEW_DEADLINES = Endpoint("POST", "/claim-deadlines/preview", list[ProposedDeadline])
 CREATE_CREDIT_LINK = Endpoint("PUT", "/credits/{credit}/link", LinkResponse)
 END_CREDIT_LINK = Endpoint("DELETE", "/credits/{credit}/link", NoneType)
 GET_CREDIT_LINK = Endpoint("GET", "/credit-links/{number}", LinkResponse)

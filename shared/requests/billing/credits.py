@@ -166,6 +166,13 @@ class OwnClaim(RequestBody):
     contact: Id = Field(description="Who claims")
 
 
+class ProposedRenewals(RequestBody):
+    revisions: list[tuple[str, date | None]] = Field(
+        max_length=5_000,
+        description="The value and the header `claim_until` of each record of sla.credits, in order",
+    )
+
+
 class ProposedRevisions(RequestBody):
     revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
     conditions: dict[AnyId, NewConditions] = Field(

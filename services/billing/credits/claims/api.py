@@ -6,18 +6,22 @@ from collections.abc import Sequence
 from typing import Any
 
 from fastapi import APIRouter
+from msgspec import ValidationError
 from sqlalchemy import Engine, Row
 
-from garant.client.billing.credits import ClaimResponse, CreditResponse
+from garant.client.billing.credits import ClaimResponse, CreditResponse, ProposedDeadline
 from garant.client.billing.portal import EarlyClaim
+from garant.errors import InvalidRequest
+from garant.events.codec import Undecodable, decode_credit
 from services.billing.credits.balances import compute_balances
+from services.billing.credits.claims.deadlines import keep_deadline, read_deadlines
 from services.billing.credits.claims.store import Claim, list_claims, list_early_claims, record_claim
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.requests.billing.credits import ClaimCredit
+from shared.requests.billing.credits import ClaimCredit, ProposedRenewals
 from shared.web.api import AnyId
 
 
@@ -47,5 +51,24 @@ def claim_routes(engine: Engine, clock: Clock, zone: str, review: bool = False) 
         """Lists an account's claims that came before their credits, oldest first."""
         with read_transaction(engine) as connection:
             return list_early_claims(connection, account)
+
+    @routes.post("/claim-deadlines/preview")
+    def preview_deadlines(body: ProposedRenewals) -> list[ProposedDeadline]:
+        """Shows the last days for claims that credits would get if they were booked now. Nothing is
+        booked."""
+        today, found = local_date(clock(), zone), []
+        try:
+            revisions = [(decode_credit(record.encode()), renewal) for record, renewal in body.revisions]
+            with read_transaction(engine) as connection:
+                booked = read_deadlines(connection, [one for one, _ in revisions])
+            for one, renewal in revisions:
+                conditions = keep_deadline(one, booked[one.subscription], zone, today, renewal)
+                if until := conditions.get("claim_until"):
+                    found.append(
+                        ProposedDeadline(credit=one.credit, claim_until=until, is_over=until < today)
+                    )
+        except (Undecodable, ValidationError) as error:
+            raise InvalidRequest(f"a revision is no record of sla.credits: {error}") from None
+        return found
 
     return routes
