@@ -135,7 +135,7 @@ def test_a_preview_expects_the_credit_of_the_open_quarter():
 
 @pytest.mark.parametrize(
     ("within_days", "note"),
-    [(0, "expired after 2026-11-30"), (30, "to be claimed by 2026-12-30"), (None, "to be claimed\n")],
+    [(0, "to be claimed by 2026-12-01"), (30, "to be claimed by 2026-12-31"), (None, "to be claimed\n")],
 )
 def test_a_preview_says_which_credits_need_a_claim(within_days, note, capsys):
     story = run_november(promise(credits=t.CreditTerms(claim=t.Claim(within_days))))

@@ -11,6 +11,7 @@ from garant.client import ServiceClient
 from garant.client.billing.credits import PREVIEW_LIMITS
 from garant.errors import OperatorError
 from garant.money import format_amount, parse_amount
+from services.sla.audit.claim_preview import confirm_deadlines
 from services.sla.audit.credit_preview import CreditPreview
 
 _WAIT_S = 30.0
@@ -33,6 +34,7 @@ def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> i
 def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     """Returns the preview with the credits marked that billing would hold today, and with what would
     become payable. Where billing cannot be asked, `knows_holds` stays False."""
+    preview = confirm_deadlines(billing, preview)
     revisions = [
         [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
     ]

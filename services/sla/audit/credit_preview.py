@@ -12,8 +12,17 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from garant.events import CreditCause, CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
-from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
+from garant.events import (
+    CreditCause,
+    CreditGranted,
+    EmittedEvent,
+    Event,
+    EventRejected,
+    JournalPosition,
+    QuotaWarned,
+)
+from garant.events.codec import encode, encode_entry
+from services.sla.audit.present_history import PresentHistories, open_histories
 from services.sla.audit.recalculation import copy_credits
 from services.sla.figures.period_figures import month_of_credit, period_figures, rights_to_terminate
 from services.sla.figures.present_timelines import forecast_timeline
@@ -25,6 +34,7 @@ from services.sla.projections.measures.periods import month_name, period_of
 from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.measures.timeline import Timeline
 from services.sla.projections.promises.uptime import next_close
+from services.sla.runtime.renewed_deadlines import apply_entry, renew_at_close
 from shared import calendar
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
@@ -123,7 +133,8 @@ class CreditPreview(Struct, frozen=True):
     """`changes` are in the order of customers and months, `revisions` in that in which billing would get
     them. `rejected` says why events would be rejected. `unrecorded` events were published but not in the
     journal yet; they are taken into account. `knows_holds`: billing was asked what it would hold.
-    `quota_warnings` are those that customers would be emailed, one for each subscription."""
+    `quota_warnings` are those that customers would be emailed, one for each subscription. `renewals` are
+    the new last days for claims that billing would be offered, by the position of each revision."""
 
     changes: list[CreditChange] = []
     revisions: list[CreditGranted] = []
@@ -132,6 +143,7 @@ class CreditPreview(Struct, frozen=True):
     knows_holds: bool = False
     quota_warnings: list[QuotaWarned] = []
     terminations: list[TerminationChange] = []
+    renewals: dict[JournalPosition, date] = {}
 
     @property
     def credited(self) -> set[str]:
@@ -201,6 +213,7 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
         unrecorded,
         quota_warnings=[warning for part in parts for warning in part.quota_warnings],
         terminations=sorted(one for part in parts for one in part.terminations),
+        renewals={at: day for part in parts for at, day in part.renewals.items()},
     )
 
 
@@ -210,13 +223,19 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     if not any(getattr(event, "batch", None) for event in events):
         projection.release_corrections()  # an import that is under way is not these events' doing
     expected_before, rights_before = _expected_credits(history, events, now), rights_to_terminate(history)
-    emitted = [each for event in events for each in apply_event(projection, event, now)]
+    emitted, renewals = list[EmittedEvent](), dict[JournalPosition, date]()
+    for event in events:
+        caused, renewed = apply_entry(projection, history.position + 1, encode_entry(now, encode(event)))
+        emitted += [each for each, _ in caused]
+        renewals |= renewed
     emitted += projection.release_corrections()  # they would follow once the wait for another batch is over
     revisions = [each for each in emitted if isinstance(each, CreditGranted)]
     by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
     for revision in revisions:
         by_credit[revision.credit].append(revision)
     changes = [change for each in by_credit.values() if (change := _granted_change(history, each))]
+    last_days = {each.credit: renewals[each.journal] for each in revisions if each.journal in renewals}
+    changes = [_renew(change, last_days.get(change.credit)) for change in changes]
     expected_after = _expected_credits(history, events, now)
     for credit, change in (expected_before | expected_after).items():
         before = expected_before[credit].after if credit in expected_before else 0
@@ -235,7 +254,13 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     rights = rights_to_terminate(history)
     terminations = sorted(TerminationChange(*one, one in rights) for one in rights ^ rights_before)
     changes.sort(key=_by_customer)
-    return CreditPreview(changes, revisions, rejected, quota_warnings=warnings, terminations=terminations)
+    return CreditPreview(
+        changes, revisions, rejected, quota_warnings=warnings, terminations=terminations, renewals=renewals
+    )
+
+
+def _renew(change: CreditChange, until: date | None) -> CreditChange:
+    return replace(change, claim_until=max(str(until), change.claim_until or "")) if until else change
 
 
 def _is_expired(change: CreditChange, today: date) -> bool:
@@ -319,7 +344,8 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
             periods = month_name(closing[1]), view.period(closing[1]).name
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:
-                    expected[each.credit] = _change(view, each, 0, each.total, "expected")
+                    until = renew_at_close(view, each, closing[0] - 1, closing[0])
+                    expected[each.credit] = _renew(_change(view, each, 0, each.total, "expected"), until)
     return expected
 
 
