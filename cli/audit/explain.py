@@ -59,12 +59,12 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
     else:
         console = Console(highlight=False)
         console.width = min(console.width, _WIDTH) if console.is_terminal else _WIDTH
-        print_explanation(console, explanation, evidence)
         try:
             record = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S).call(GET_CREDIT, credit)
-            lines = _describe_decisions(record)
+            lines, until = _describe_decisions(record), record.claim_until
         except OperatorError:  # an auditor may have access to Kafka alone
-            lines = ["Billing could not be asked whether this credit is declined or on hold."]
+            lines, until = ["Billing could not be asked whether this credit is declined or on hold."], None
+        print_explanation(console, explanation, evidence, until)
         for line in lines:
             click.echo(f"\n{one_line(line)}")
     if not explanation.replay_agrees:

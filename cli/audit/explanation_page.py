@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
 from fractions import Fraction
 from itertools import groupby
 
@@ -32,8 +33,11 @@ _MAX_PERIODS = 40
 _IMPORTED_MOST = 20
 
 
-def print_explanation(console: Console, found: Explanation, evidence: Sequence[ConfirmedChange]) -> None:
-    """Prints an explanation, with the probe results behind it."""
+def print_explanation(
+    console: Console, found: Explanation, evidence: Sequence[ConfirmedChange], claim_until: date | None = None
+) -> None:
+    """Prints an explanation, with the probe results behind it. `claim_until` is the last day for a claim as
+    billing has it, if that is known."""
     credit = found.credit
     money = f"{credit.currency} {format_amount(credit.total)}"
     console.print(Text(f"Credit {credit.credit}: {money}", style="bold"))
@@ -56,6 +60,7 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
     _fee(console, "The fee", found.fee, credit.currency, credit.calculation.get("mean_of_months"))
     _fee(console, "The fee that the cap is a share of", found.cap.fee if found.cap else (), credit.currency)
     _sum(console, found, money)
+    _lines(console, _describe_claim(found, claim_until))
     _revisions(console, found)
     _changed_since(console, found)
     _proof(console, found)
@@ -298,12 +303,20 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
     if found.cap:
         _lines(console, (f"  {one.credit}: {format_amount(one.total)}" for one in found.cap.used_by))
     _lines(console, [f"So the credit is {money}."])
-    if (claim := found.credit.calculation.get("claim")) is not None:
-        _lines(console, [f"It has to be claimed{' by ' + claim['until'] if claim['until'] else ''}."])
+
+
+def _describe_claim(found: Explanation, booked: date | None) -> Iterator[str]:
+    if (claim := found.credit.calculation.get("claim")) is None:
+        return
+    stated = claim["until"]
+    if stated and booked and str(booked) > stated:
+        yield f"It has to be claimed by {booked}. Billing has extended the time, which ran until {stated}."
+        return
+    yield f"It has to be claimed{' by ' + stated if stated else ''}."
     if found.claim_from:
-        _lines(console, [f"That time runs from {found.claim_from}, when the last outage that counts ended."])
-    elif found.credit.cause == "outage" and claim and claim["until"]:
-        _lines(console, ["If it replaces a credit with a later deadline, billing keeps that deadline."])
+        yield f"That time runs from {found.claim_from}, when the last outage that counts ended."
+    if stated and not booked:
+        yield "After a correction or a change of an exclusion, billing may have a later deadline."
 
 
 def _revisions(console: Console, found: Explanation) -> None:

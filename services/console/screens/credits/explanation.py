@@ -265,6 +265,7 @@ def add_explanation(
         "task": task,
         "found": found,
         "promise": found and _quote_promise(request, found),
+        "is_deadline_moved": event.calculation.get("claim") != {"until": str(record.claim_until)},
         "elsewhere_ms": found and found.credit.calculation.get("in_longer_cuts_ms"),
         "granted_uptime": found and found.as_granted.get("uptime_percent"),
         "granted_down_ms": found and found.as_granted.get("down_ms"),
