@@ -468,7 +468,9 @@ def _review_exclusion(
         click.echo(f"warning: {_EXCLUSION_WARNINGS.get(code, code)}.", err=True)
     everybody = "all customers of the target" + (", and on the status page" if target.components else "")
     readers = f"the customers of {one_line(one.subscriptions)} only" if one.subscriptions else everybody
-    click.echo(f'The cause "{one_line(one.cause)}" is shown to {readers}.', err=not dry_run)
+    cause = one_line(one.cause)
+    withdrawal = f'The downtime will count again. Affected customers can see that "{cause}" was withdrawn.'
+    click.echo(f'The cause "{cause}" is shown to {readers}.' if body else withdrawal, err=not dry_run)
     event = exclusion_event(name, one, wall_clock(), withdraws=not body)
     review_correction(event, dry_run=dry_run, yes=yes, ask_status=lambda: send(body=asked))
     if dry_run:

@@ -75,7 +75,12 @@ def test_downtime_is_excluded_once_and_withdrawn(billing, topics, tmp_path):
             garant("target exclude shop", *own)
         [made] = garant_json("target exclusions shop")
         assert (made["cause"], made["author"]) == ("Force majeure: Flood", "olga")
-        assert "Total: CHF +6.5" in garant("target withdraw-exclusion shop", made["exclusion"], "--dry-run")
+        shown = garant("target withdraw-exclusion shop", made["exclusion"], "--dry-run")
+        assert ("Total: CHF +6.5" in shown, "count again" in shown, "is shown" in shown) == (
+            True,
+            True,
+            False,
+        )
         with patch("cli.outages.review.preview_correction", side_effect=PermissionMissing("an operator")):
             back = f"{lost['credit']}: CHF 0.00 -> {lost['before']}"
             eventually(
