@@ -63,6 +63,7 @@ BILLING_PURE = [
     for name in (
         "credits/balances",
         "credits/limits",
+        "credits/purposes",
         "invoices/draft",
         "subscriptions/state",
         "customers/vat",
