@@ -47,9 +47,11 @@ def make_batch(credits: tuple[str, ...], key: str, dry_run: bool, yes: bool, **o
     rows = [one for page in pages for one in page.credits if not credits or one.credit in credits]
     if unknown := set(credits) - {one.credit for one in rows}:
         raise click.ClickException(f"{min(unknown)} is not to be deducted, or is in a batch already")
-    chosen = [one for one in rows if credits or not one.caution]
+    chosen = [one for one in rows if credits or not one.reason_to_wait]
     chosen = chosen if credits else chosen[:MAX_CREDITS_AT_ONCE]
-    print_rows(rows, ("credit", "amount", "currency", "country", "caution"))
+    print_rows(
+        rows, ("credit", "amount", "currency", "country", "caution"), caution=lambda one: one.reason_to_wait
+    )
     click.echo(f"to deduct: {pages[0].count} ({_join(pages[0].totals)}); for this batch: {len(chosen)}")
     _warn_of_restore(pages[0].restored_at)
     if not dry_run and (yes or not is_interactive() or click.confirm("Continue?", abort=True)):

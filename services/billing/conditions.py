@@ -20,7 +20,7 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.statements.emails.store import count_outdated
 from services.billing.stripe_sync.store import describe_sync
 from services.billing.subscriptions.store import read_subscription_pages
-from services.billing.subscriptions.usage.missing import list_missing_usage
+from services.billing.subscriptions.usage.missing import HAS_USAGE, list_missing_usage
 from services.billing.summaries import read_summaries
 from services.billing.tables import closed_months, ledger_entries, usage_fees
 from services.billing.transfers.batches.store import list_open_batches
@@ -38,10 +38,8 @@ _OWED_WITH_USAGE = (
     .group_by(ledger_entries.c.subscription)
     .having(func.sum(ledger_entries.c.amount) > 0)
 )
-_MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(
-    closed_months.c.subscription.in_(select(usage_fees.c.subscription))
-)
-"""The number of revisions of closed months among the subscriptions that have usage fees. It is part of the
+_MONTHS_REVISED = select(func.sum(closed_months.c.revision)).where(HAS_USAGE)
+"""The number of revisions of closed months, if the vendor has entered any usage fee. It is part of the
 key of `_usage_cases`, because `ChangeCache` does not notice when a month is revised."""
 _usage_cases: WeakKeyDictionary[Engine, ChangeCache[list[Finding]]] = WeakKeyDictionary()
 _waiting_claims: WeakKeyDictionary[Engine, ChangeCache[list[int]]] = WeakKeyDictionary()

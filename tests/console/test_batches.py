@@ -223,3 +223,24 @@ def test_an_expired_credit_is_not_preselected_as_paid_before(console, sla_away):
         ("30.00", ""),
         ("20.00", " checked"),
     ]
+
+
+def test_a_credit_that_awaits_usage_is_not_chosen(browser, start_console, billing):
+    def enter(month):
+        BILLING.post("/usage", {"rows": [{"subscription": "S-1", "month": month, "amount": "10"}]})
+
+    enter("2025-10")
+    listed = garant("credit batch make --key january --dry-run")
+    assert (bool(re.search(f"{CREDIT} .* usage", listed)), "for this batch: 1" in listed) == (True, True)
+    with others_away() as others:
+        kafka = others["GARANT_SLA_URL"].removeprefix("http://")
+        page = open_page(browser, start_console(**others, GARANT_KAFKA_BOOTSTRAP=kafka), "/batches/new")
+        expect(
+            page.locator(".list li", has_text="Awaits usage fee").get_by_role("checkbox")
+        ).not_to_be_checked()
+        page.close()
+    enter("2025-11")
+    assert " usage" in garant("credit batch make --key january --dry-run")
+    billing.book(credit("1.00", total="101.00", revision=2, **CALCULATION))
+    billing.clock.now += HOUR // 2
+    assert "for this batch: 3" in garant("credit batch make --key january --dry-run")

@@ -52,6 +52,7 @@ class Expected:
         """The months that this stop has closed or revised, or whose review it has ended."""
         self.under_review = set()
         self.outdated = set()
+        self.awaiting_usage = set()
         self.statements_sent = Counter()
         self.just_sent = set()
         """The months whose statement, or its correction, is emailed at this stop."""
@@ -67,12 +68,14 @@ class Expected:
             total, status = text.split()
             self.credits[credit] = Credit(Decimal(total), status)
         self.credit_notes |= stop.credit_notes
-        under_review, outdated = (
-            {tuple(name.split("/")) for name in names} for names in (stop.under_review, stop.outdated)
+        under_review, outdated, awaiting_usage = (
+            {tuple(name.split("/")) for name in names}
+            for names in (stop.under_review, stop.outdated, stop.awaiting_usage)
         )
         self.changed_months, self.just_sent = self.under_review - under_review, self.outdated - outdated
         self.just_sent -= {tuple(name.split("/")) for name in stop.valid_again}
-        self.under_review, self.outdated = under_review, outdated
+        self.just_sent |= self.awaiting_usage
+        self.under_review, self.outdated, self.awaiting_usage = under_review, outdated, awaiting_usage
 
     def calculate(self, installation):
         """Adds the oracle's figures, once the journal has everything that happened at the stop."""
@@ -80,6 +83,7 @@ class Expected:
         self.changed_months |= {name for name in months if months[name] != self.months.get(name)}
         self.changed_months &= months.keys()
         self.just_sent |= {name for name in months.keys() - self.months if first_day(name[1]) >= _FIRST_DAY}
+        self.just_sent -= self.awaiting_usage
         self.statements_sent.update(self.just_sent)
         self.months = months
         for account in CUSTOMERS:

@@ -47,6 +47,8 @@ class Stop(NamedTuple):
     """All months whose statement waits for a correction. A month leaves this list by being sent."""
     valid_again: Sequence[str] = ()
     """The months that leave that list without being sent, because their change was undone."""
+    awaiting_usage: Sequence[str] = ()
+    """All closed months whose statement is not sent yet, because it waits for a usage fee."""
     check: Callable | None = None
     """Asserts what is special about this stop."""
 
@@ -484,8 +486,11 @@ STOPS = [
             "yerly/uptime/2026": "2400.00 held",
         },
         under_review=["yerly/2026-12"],
+        awaiting_usage=["ulmer/2026-12"],
         check=_each(_check_gap_of_the_year, _check_staff_know_of_missing_usage),
     ),
+    # After ten days, Ulmer's statement goes out without the usage.
+    Stop("2027-01-11 07:00", under_review=["yerly/2026-12"]),
     # The shop's customers get 5 % of a month's fee as goodwill: of 1,000, of 6,000 / 3 and of 24,000 / 12.
     # The dashboard's six hours earn Ulmer 10 % of the usage. With the gateway's two, it would be 25 %.
     Stop(

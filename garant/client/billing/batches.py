@@ -44,6 +44,15 @@ class CreditToBatch(_Amount):
         "it to a system. lapses: it is about to be written off. incomplete: revisions are missing. "
         "declined: it was declined, but a credit note or a correction has lifted the decline"
     )
+    # This is no value of `caution`, because the console of release 0.5.0 fails on a value that it lacks.
+    awaits_usage: bool = Field(
+        default=False, description="The credit should also wait, because a usage fee may still raise it"
+    )
+
+    @property
+    def reason_to_wait(self) -> str | None:
+        """The `caution`, or else "usage" if the credit awaits a usage fee."""
+        return self.caution or ("usage" if self.awaits_usage else None)
 
 
 class CreditsToBatch(Answer):

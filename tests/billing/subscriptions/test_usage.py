@@ -233,3 +233,18 @@ async def test_a_lost_database_gets_its_own_and_foreign_usage_from_kafka(
             await wait_for(service.is_ready)
             await wait_for(lambda: service.request("GET", "/subscriptions?after=S-1"))
     assert await asyncio.to_thread(lambda: list(read_topic(topics, DEAD_LETTERS))) == []
+
+
+@ON_BOTH
+def test_a_price_of_0_awaits_usage_from_its_first_month_once_any_was_entered(billing, http):
+    billing.start(price="0.00")
+    billing.start(subscription="S-2")
+    miss(billing, "2025-01")
+    miss(billing, "2025-01", subscription="S-2")
+    assert http.get("/missing-usage").json() == []
+    enter(http, row(subscription="S-2"))
+    assert conditions(billing)["usage_missing"].value == 1
+    miss(billing, "2025-02", met=True, down_ms=1)
+    miss(billing, "2025-03", met=None, down_ms=2 * DAY)  # its outage would earn a credit of 0
+    assert [one["month"] for one in http.get("/missing-usage").json()] == ["2025-01", "2025-03"]
+    assert conditions(billing)["usage_missing"].value == 2

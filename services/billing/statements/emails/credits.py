@@ -30,6 +30,7 @@ from services.billing.statements.wording import name_credit, statement_locale
 from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import list_subscription_ids, read_subscriptions
+from services.billing.subscriptions.usage.missing import MAX_USAGE_WAIT_MS, find_awaited_usage, usage_period
 from services.billing.tables import credit_queue, sent_statements
 from shared.calendar import day_start, local_date, next_month
 from shared.database import Clock, read_transaction, write_transaction
@@ -51,12 +52,13 @@ _c = credit_queue.c
 async def send_next_credits(
     engine: Engine, zone: str, support: SupportClient, clock: Clock, quiet_minutes: int = 0, tax: Tax = "vat"
 ) -> bool:
-    """Hands the credits of the next account to support, or puts them off for a quiet period. Returns False
-    where none is due. Raises SupportAway."""
+    """Hands the credits of the next account to support, or puts them off for a usage fee or a quiet period.
+    Returns False where none is due. Raises SupportAway."""
     rows = await asyncio.to_thread(_take_next, engine, clock())
     if not rows:
         return False
-    if await asyncio.to_thread(_put_off_while_quiet, engine, rows, quiet_minutes, clock()):
+    rows = await asyncio.to_thread(_put_off_for_usage, engine, rows, zone, clock())
+    if not rows or await asyncio.to_thread(_put_off_while_quiet, engine, rows, quiet_minutes, clock()):
         return True
     email = await asyncio.to_thread(_write_email, engine, rows, zone, clock(), tax)
     if email.credits:
@@ -70,10 +72,35 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
     with read_transaction(engine) as connection:
         due = select_due(credit_queue, now).with_only_columns(_c.account).limit(1)
         its = select(credit_queue).where(_c.account == due.correlate(None).scalar_subquery())
-        rows = connection.execute(its.order_by(_c.sequence).limit(MOST_CREDITS)).all()
+        # Credits that wait for usage get a later `due_at`, so they cannot fill every page.
+        rows = connection.execute(its.order_by(_c.due_at, _c.sequence).limit(MOST_CREDITS)).all()
     if rows:
         _put_off(engine, rows[0].account, now + ATTEMPT_MS)
-    return rows
+    return sorted(rows, key=lambda row: row.sequence)
+
+
+def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> list[Row[Any]]:
+    """Puts off the credits that await a usage fee, and returns the other rows. The ten days begin when the
+    credit's period ends, or when the credit is granted if that is later. Only the news of an approved amount
+    waits: a request for a claim, its receipt and a decline do not."""
+    credits, retries = {one.credit for one in rows}, dict[str, int]()
+    ids = {credit_subscription(one) for one in credits}
+    with read_transaction(engine) as connection:
+        awaited = find_awaited_usage(connection, ids, now)
+        balances = compute_balances(read_entries(connection, *ids)) if awaited else []
+    for one in balances:
+        may_wait = one.credit in credits and not (one.is_unclaimed or one.held or one.declined_revision)
+        if may_wait and (key := usage_period(one, zone)) and key in awaited:
+            waits_until = max(day_start(key[1].end, zone), one.booked_at) + MAX_USAGE_WAIT_MS
+            if now < waits_until:
+                retries[one.credit] = min(awaited[key], waits_until)
+    if retries:
+        with write_transaction(engine) as connection:
+            for credit, at in retries.items():  # `due_at` moves along, because this wait is not overdue
+                its = update(credit_queue).filter_by(account=rows[0].account, credit=credit)
+                seen = its.where(_c.sequence <= rows[-1].sequence)
+                connection.execute(seen.values(due_at=now, next_attempt_at=at))
+    return [one for one in rows if one.credit not in retries]
 
 
 def _put_off_while_quiet(engine: Engine, rows: Sequence[Row[Any]], minutes: int, now: Instant) -> bool:

@@ -1,7 +1,8 @@
 """Emails each account its statement, once a month.
 
 All accounts are queued when a month has ended, and only then, so a month that is restated or read again is
-not sent again unasked. Each waits in the queue until its month is closed and its credits are booked.
+not sent again unasked. Each waits in the queue until its month is closed and its credits are booked, and
+for up to ten more days if those credits await a usage fee.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement, gather_statement
+from services.billing.subscriptions.usage.missing import MAX_USAGE_WAIT_MS, find_awaited_usage
 from services.billing.tables import (
     email_switches,
     import_holds,
@@ -129,16 +131,24 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
             return None
         known = read_account_months(connection, row.account)
         is_wanted = _was_customer(connection, known, row.month)
-        quiet = find_quiet_periods(connection, [one.id for one in known.subscriptions], quiet_minutes, now)
+        ids = [one.id for one in known.subscriptions]
+        quiet = find_quiet_periods(connection, ids, quiet_minutes, now)
+        awaited = find_awaited_usage(connection, ids, now)
     due_at = max(row.due_at, known.closes_at(row.month))
     if not is_wanted or now > due_at + _GIVE_UP_MS:
         if is_wanted:
             log.error("billing.statement-email.given-up", account=row.account, month=f"{row.month:%Y-%m}")
         _remove(engine, row.account, row.month)
         return row.account, row.month, False
-    is_ready = not quiet and known.is_final(row.month, local_date(now, known.versions.zone))
+    is_final = known.is_final(row.month, local_date(now, known.versions.zone))
+    is_ready = is_final and not quiet
     pause = min(max((now - due_at) // 4, ATTEMPT_MS if is_ready else MINUTE), _LONGEST_PAUSE_MS)
     next_attempt_at = now + pause if is_ready else max(now, due_at) + pause
+    waits_until = known.closes_at(row.month) + MAX_USAGE_WAIT_MS
+    retries = [at for (_, period), at in awaited.items() if row.month in period.months]
+    if is_final and retries and now < waits_until:
+        # `due_at` moves along, so that this wait neither counts as overdue nor lengthens later pauses.
+        is_ready, due_at, next_attempt_at = False, now, min(*retries, waits_until)
     with write_transaction(engine) as connection:
         unchanged = update(statement_queue).filter_by(**row._asdict())  # or another instance has it
         is_ours = connection.execute(

@@ -50,7 +50,7 @@ def usage_routes(engine: Engine, zone: str, clock: Clock, partitions: int) -> AP
     @routes.get("/missing-usage")
     def list_missing() -> list[UsageMonth]:
         """Lists the months that were missed or earned a credit and have no usage fee, although their
-        subscription had usage before."""
+        subscription had usage before. Once any usage fee is entered, a price of 0 counts as that."""
         with read_transaction(engine) as connection:
             return list_missing_usage(connection, local_date(clock(), zone))
 

@@ -1,61 +1,135 @@
-"""Finds the months whose credits may be too low, because nobody has entered their usage fee."""
+"""Finds the months whose credits may be too low, because nobody has entered their usage fee.
+
+A subscription is expected to have usage in a period if it had a usage fee above 0 before the period's end.
+Once the vendor has entered any usage fee, that also holds for every month in which its price is 0.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator
 from datetime import date
+from typing import Any, NamedTuple
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, Row, SelectBase, func, select, union
 
 from garant.client.billing.usage import UsageMonth
+from garant.time import DAY, HOUR, MINUTE
+from services.billing.credits.balances import CreditBalance
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import ENDS_LONGER_PERIOD, read_longer_period
+from services.billing.subscriptions.plans import terms_on
+from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscription_pages
-from services.billing.tables import closed_months, ledger_entries, usage_fees
+from services.billing.tables import closed_months, ledger_entries, subscription_events, usage_fees
 from shared.calendar import CalendarPeriod, month_of
 from shared.terms.credit_periods import credit_day, period_length
+from shared.terms.versions import TermsVersions
 
-_fee, _month, _entry = usage_fees.c, closed_months.c, ledger_entries.c
-_FIRST_FEES = (
-    select(_fee.subscription, func.min(_fee.month)).where(_fee.amount > 0).group_by(_fee.subscription)
+MAX_USAGE_WAIT_MS = 10 * DAY
+"""How long an email waits for a usage fee."""
+_MAX_REVISION_WAIT_MS = HOUR
+"""A usage fee does not always revise a credit, and the SLA service does not say so if it revises none."""
+
+CreditPeriod = tuple[str, CalendarPeriod]
+"""A subscription, and a period whose usage fees count for some of its credits."""
+
+_fee, _month, _entry, _event = usage_fees.c, closed_months.c, ledger_entries.c, subscription_events.c
+HAS_USAGE = select(usage_fees).exists()
+_MAY_HAVE_USAGE = union(
+    select(_fee.subscription), select(_event.subscription).where(_event.event.contains('"price":"0.00"'))
 )
-_MAYBE_MISSED = select(closed_months).where(
-    _month.subscription.in_(select(_fee.subscription)), _month.met.is_(False) | ENDS_LONGER_PERIOD
-)
+_MAYBE_EARNED = select(closed_months).where(_month.met.is_(False) | ENDS_LONGER_PERIOD | (_month.down_ms > 0))
 _CREDITED = (
-    select(_entry.subscription, _entry.period)
-    .where(
-        _entry.subscription.in_(select(_fee.subscription)),
-        _entry.kind == "credit",
-        _entry.cause != "goodwill",
-    )
-    .group_by(_entry.subscription, _entry.period)
+    select(_entry.subscription, _entry.cause, _entry.period, func.max(_entry.booked_at).label("booked_at"))
+    .where(_entry.kind == "credit")
+    .group_by(_entry.subscription, _entry.cause, _entry.period)
     .having(func.sum(_entry.amount) > 0)
 )
 
 
+class _NeededFee(NamedTuple):
+    """A month whose usage fee counts for the credits of `period`, which were last revised at `revised_at`
+    (ms; 0 if there are none). `fee` is its row of `usage_fees`, if it has one."""
+
+    subscription: Subscription
+    period: CalendarPeriod
+    month: date
+    revised_at: int
+    fee: Row[Any] | None
+
+
 def list_missing_usage(connection: Connection, today: date) -> list[UsageMonth]:
-    """Past months of service without a usage fee, in periods that were missed or earned a credit. A period
-    counts only if the subscription had a usage fee above 0 before the period's end."""
-    first_fees = dict(connection.execute(_FIRST_FEES).all())
-    if not first_fees:
-        return []
-    versions, periods = accepted_terms(connection), set[tuple[str, CalendarPeriod]]()
-    for row in connection.execute(_MAYBE_MISSED):
-        period, figures = read_longer_period(row) or (CalendarPeriod(row.month, "month"), row)
-        if figures.met is False and versions.is_promised(row.terms):
-            periods.add((row.subscription, period))
-    for id, name in connection.execute(_CREDITED):
-        if day := credit_day(name, versions.zone):
-            periods.add((id, CalendarPeriod(month_of(day), period_length(name))))
-    wanted = {
-        (id, month) for id, one in periods if first_fees.get(id, date.max) < one.end for month in one.months
+    """Past months of service without a usage fee, in periods that were missed or earned a credit."""
+    missing = {
+        (one.subscription.id, one.month): one.subscription.started.account
+        for one in _find_needed_fees(connection, _MAY_HAVE_USAGE)
+        if one.fee is None and one.month < month_of(today)
     }
-    entered = select(_fee.subscription, _fee.month).where(_fee.month.in_({month for _, month in wanted}))
-    wanted -= {(id, month) for id, month in connection.execute(entered)}
-    pages = read_subscription_pages(connection, list({id for id, _ in wanted}))
-    known = {id: one for page in pages for id, one in page.items()}
     return [
-        UsageMonth(account=known[id].started.account, subscription=id, month=f"{month:%Y-%m}")
-        for id, month in sorted(wanted)
-        if month < month_of(today) and known[id].runs_in(month)
+        UsageMonth(account=account, subscription=id, month=f"{month:%Y-%m}")
+        for (id, month), account in sorted(missing.items())
     ]
+
+
+def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -> dict[CreditPeriod, int]:
+    """Returns the periods of the subscriptions `ids` whose credits have yet to be computed with a usage fee,
+    each with the time to look again (ms). The fee is missing, or it was just entered and its revision is not
+    booked yet. The running month counts too."""
+    awaited: dict[CreditPeriod, int] = {}
+    for subscription, period, _, revised_at, fee in _find_needed_fees(connection, list(ids)):
+        if fee is None:  # `store_usage` wakes the emails sooner
+            awaited[subscription.id, period] = now + HOUR
+        elif fee.amount and max(revised_at, now - _MAX_REVISION_WAIT_MS) < fee.recorded_at:
+            awaited.setdefault((subscription.id, period), now + MINUTE)
+    return awaited
+
+
+def usage_period(credit: CreditBalance | Row[Any], zone: str) -> CreditPeriod | None:
+    """Returns the period whose usage fees count for the credit. No usage fee revises a goodwill credit."""
+    day = None if credit.cause == "goodwill" else credit_day(credit.period, zone)
+    return day and (credit.subscription, CalendarPeriod(month_of(day), period_length(credit.period)))
+
+
+def _find_needed_fees(connection: Connection, ids: list[str] | SelectBase[str]) -> Iterator[_NeededFee]:
+    if not connection.scalar(select(HAS_USAGE)):
+        return
+    versions, revised = accepted_terms(connection), dict[CreditPeriod, int]()
+    for row in connection.execute(_CREDITED.where(_entry.subscription.in_(ids))):
+        if key := usage_period(row, versions.zone):
+            revised[key] = max(revised.get(key, 0), row.booked_at)
+    closed = connection.execute(_MAYBE_EARNED.where(_month.subscription.in_(ids))).all()
+    involved = {id for id, _ in revised} | {row.subscription for row in closed}
+    known = {id: one for page in read_subscription_pages(connection, [*involved]) for id, one in page.items()}
+    for row in closed:
+        if row.subscription in known and versions.is_promised(row.terms):
+            for period in _find_earning_periods(row, known[row.subscription], versions):
+                revised.setdefault((row.subscription, period), 0)
+    fees, first_fees = dict[tuple[str, date], Row[Any]](), dict[str, date]()
+    for row in connection.execute(select(usage_fees).where(_fee.subscription.in_(ids)).order_by(_fee.month)):
+        fees[row.subscription, row.month] = row
+        if row.amount:
+            first_fees.setdefault(row.subscription, row.month)
+    for (id, period), revised_at in revised.items():
+        for month in period.months if id in known else ():
+            is_expected = first_fees.get(id, date.max) < period.end or _is_free(known[id], month)
+            if is_expected and known[id].runs_in(month):
+                yield _NeededFee(known[id], period, month, revised_at, fees.get((id, month)))
+
+
+def _is_free(subscription: Subscription, month: date) -> bool:
+    return not subscription.price_on(max(month, subscription.started.starts_on))
+
+
+def _find_earning_periods(
+    closed: Row[Any], subscription: Subscription, versions: TermsVersions
+) -> Iterator[CalendarPeriod]:
+    """Yields the periods that may earn a credit according to a closed month. A credit of 0 is in no ledger,
+    so at a price of 0 a month also counts if its downtime would suffice for an outage's credit."""
+    month = CalendarPeriod(closed.month, "month")
+    period, figures = read_longer_period(closed) or (month, closed)
+    if figures.met is False:
+        yield period
+    if _is_free(subscription, closed.month):
+        outage = terms_on(subscription, closed.month, versions).terms.outage
+        if outage and closed.down_ms > outage.longer_than_ms:
+            yield month

@@ -7,15 +7,22 @@ from collections.abc import Collection, Sequence
 from datetime import date
 from typing import Any
 
-from sqlalchemy import Connection, Engine, Row, select
+from sqlalchemy import Connection, Engine, Row, select, update
 
 from garant.client.billing.usage import USAGE_PROBLEMS
 from garant.errors import InvalidRequest
 from garant.events import UsageCharged
 from garant.money import Amount, format_amount, parse_amount
-from garant.time import plausible_instant
+from garant.time import MINUTE, plausible_instant
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import EVENT_OUTBOX, subscriptions, usage_fees, values_of
+from services.billing.tables import (
+    EVENT_OUTBOX,
+    credit_queue,
+    statement_queue,
+    subscriptions,
+    usage_fees,
+    values_of,
+)
 from shared.database import Clock, lock_names, upsert_all, write_transaction
 from shared.requests.billing.subscriptions import EnterUsage
 
@@ -55,7 +62,17 @@ def store_usage(connection: Connection, events: Sequence[UsageCharged], now: int
         or (new.at == old.at and new.amount != old.amount)
     ]
     upsert_all(connection, usage_fees, rows)
+    if rows:
+        _wake_emails(connection, {owners[row["subscription"]] for row in rows}, now)
     return len(valid) == len(events)
+
+
+def _wake_emails(connection: Connection, accounts: Collection[str], now: int) -> None:
+    """Makes the emails due that may be waiting for these accounts' usage. An email that is due within five
+    minutes is left alone, because another instance may be sending it."""
+    for queue in (statement_queue, credit_queue):
+        is_asleep = queue.c.account.in_(accounts), queue.c.next_attempt_at > now + 5 * MINUTE
+        connection.execute(update(queue).where(*is_asleep).values(next_attempt_at=now))
 
 
 def enter_usage(

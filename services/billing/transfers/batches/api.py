@@ -23,6 +23,7 @@ from services.billing.customers.store import list_names
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.runtime.clock_jumps import read_clock_jump
 from services.billing.subscriptions.store import read_subscriptions
+from services.billing.subscriptions.usage.missing import find_awaited_usage, usage_period
 from services.billing.tables import batch_lines, credit_transfers, customers, restores
 from services.billing.transfers.batches.files import FORMULA, write_file
 from services.billing.transfers.batches.store import (
@@ -68,6 +69,7 @@ def credit_batch_routes(
         ids, today = sorted({one.subscription for one in transfers}), local_date(clock(), rules.zone)
         balances = read_balances(connection, [one.credit for one in transfers])
         quiet = find_quiet_periods(connection, ids, rules.quiet_minutes, clock())
+        awaited = find_awaited_usage(connection, ids, clock())
         ended = {id for id, one in read_subscriptions(connection, ids).items() if not one.runs_on(today)}
         for transfer in transfers:
             balance = balances[transfer.credit]
@@ -79,7 +81,10 @@ def credit_batch_routes(
                 "declined": balance.decline_reason and not balance.declined,
                 "quiet": transfer.subscription in quiet,
             }
-            yield transfer._asdict() | {"caution": next(filter(cautions.get, cautions), None)}
+            yield transfer._asdict() | {
+                "caution": next(filter(cautions.get, cautions), None),
+                "awaits_usage": usage_period(balance, rules.zone) in awaited,
+            }
 
     @routes.get("/next", response_model=CreditsToBatch)
     def list_credits(query: Annotated[BatchQuery, Query()]) -> dict[str, Any]:

@@ -1,0 +1,120 @@
+"""Statements and emails about credits wait for a usage fee, but not for ever and not without need."""
+
+import pytest
+
+from garant.time import DAY, HOUR, MINUTE
+from services.billing import metrics
+from services.billing.statements.emails import credits
+from services.billing.subscriptions.usage.store import enter_usage
+from services.billing.tables import EVENT_OUTBOX
+from shared.calendar import local_date
+from shared.requests.billing.subscriptions import EnterUsage
+from tests.billing.goodwill import give_goodwill
+from tests.billing.helper import ON_BOTH, RULES, credit
+from tests.billing.statements.test_customer_emails import attached, words
+from tests.billing.statements.test_customer_emails import post as post
+from tests.sla.story import corrected, started
+
+DECEMBER = {"period": "2026-12"}
+
+
+def enter(billing, month, amount, subscription="S-1"):
+    request = EnterUsage(rows=[{"subscription": subscription, "month": month, "amount": amount}])
+    enter_usage(billing.engine, request, local_date(billing.clock(), RULES.zone), billing.clock)
+
+
+def overdue_ms():
+    return metrics.REGISTRY.get_sample_value("garant_billing_customer_emails_oldest_seconds") * 1000
+
+
+@pytest.fixture
+def january(post, billing):
+    """S-1 had usage in November. December is over, and has none yet."""
+    enter(billing, "2026-11", "100")
+    post.switch(credits=True)
+    billing.clock.now += 61 * DAY + 7 * HOUR
+
+
+@pytest.fixture
+def missed(post, billing):
+    """B-1 pays only for usage, and its first month was missed. Only A-1 has had a usage fee."""
+    post.services.subscribe(started("S-2", "B-1", price="0.00"))
+    enter(billing, "2026-11", "0")
+    post.switch(statements=True)
+    post.close_november()
+    post.services.story.record(corrected("2026-11-25 00:00", "2026-11-25 09:00", "down"))
+    post.services.catch_up()
+
+
+@ON_BOTH
+async def test_a_statement_waits_for_the_usage_fee_and_its_revision(post, billing, missed):
+    assert list(await post.send()) == ["C-1"]
+    for _ in range(2):
+        assert not await post.send(3 * 24 * 60)
+    assert not await post.send(10)
+    assert overdue_ms() == 10 * MINUTE
+
+    enter(billing, "2026-11", "3000", "S-2")
+    assert not await post.send(1)
+    post.services.story.record(billing.read(EVENT_OUTBOX.read_unsent)[-1].event)
+    post.services.catch_up()
+
+    assert "100.00" in attached((await post.send(1))["C-2"])
+
+
+async def test_a_statement_waits_ten_days_at_most(post, missed):
+    post.services.at("2026-12-11 05:58")
+    assert list(await post.send(1)) == ["C-1"]
+    assert list(await post.send(1)) == ["C-2"]
+
+
+@ON_BOTH
+async def test_an_email_names_only_the_amount_with_usage(post, billing, january):
+    billing.book(credit("75.00", **DECEMBER))
+    assert not await post.send(3 * 24 * 60)
+    assert not await post.send(10)
+    assert overdue_ms() == 10 * MINUTE
+
+    enter(billing, "2026-12", "3000")
+    assert not await post.send(1)
+    billing.book(credit("308.64", total="383.64", revision=2, **DECEMBER))
+
+    text = words((await post.send(1))["C-1"])
+    assert ("383.64" in text, "75.00" in text) == (True, False)
+
+
+@pytest.mark.parametrize(("amount", "minutes"), [(None, 10 * 24 * 60 - 10), ("0", 1), ("0.01", 60)])
+async def test_an_email_goes_out_although_no_revision_comes(post, billing, january, amount, minutes):
+    billing.book(credit("75.00", **DECEMBER))
+    assert not await post.send(10)
+    if amount:
+        enter(billing, "2026-12", amount)
+    assert minutes == 1 or not await post.send(minutes - 1)
+    assert "75.00" in words((await post.send(1))["C-1"])
+
+
+async def test_an_outages_email_waits_for_the_end_of_its_month(post, billing, january):
+    billing.book(credit("75.00", cause="outage", period="2027-01-01T01:00:00.000Z"))
+    post.services.at("2027-02-10 23:58")
+    assert not await post.send(1)
+    assert list(await post.send(1)) == ["C-1"]
+
+
+@pytest.mark.parametrize("page_size", [100, 1])
+async def test_a_request_for_a_claim_passes_a_credit_that_waits(
+    post, billing, january, monkeypatch, page_size
+):
+    monkeypatch.setattr(credits, "MOST_CREDITS", page_size)
+    billing.book(credit("75.00", cause="outage", period="2026-12-05T10:00:00.000Z"))
+    billing.book(credit("20.00", claim={"until": "2027-01-30"}, **DECEMBER))
+
+    text = words(((await post.send()) | (await post.send()))["C-1"])
+
+    assert ("20.00" in text, "75.00" in text) == (True, False)
+
+
+async def test_goodwill_does_not_wait(post, billing, january):
+    billing.book(credit("75.00", cause="outage", period="2027-01-01T01:00:00.000Z"))
+    give_goodwill(billing)
+    text = await post.text()
+    assert ("20.00" in text, "75.00" in text) == (True, False)
