@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from datetime import date
 from typing import Any, NamedTuple
 
-from sqlalchemy import Connection, Row, SelectBase, func, select, union
+from sqlalchemy import CompoundSelect, Connection, Row, func, select, union
 
 from garant.client.billing.usage import UsageMonth
 from garant.time import DAY, HOUR, MINUTE
@@ -35,10 +35,16 @@ CreditPeriod = tuple[str, CalendarPeriod]
 
 _fee, _month, _entry, _event = usage_fees.c, closed_months.c, ledger_entries.c, subscription_events.c
 HAS_USAGE = select(usage_fees).exists()
-_MAY_HAVE_USAGE = union(
-    select(_fee.subscription), select(_event.subscription).where(_event.event.contains('"price":"0.00"'))
+_WAS_FREE = select(_event.subscription).where(_event.event.contains('"price":"0.00"'))
+_MAY_HAVE_USAGE = union(select(_fee.subscription), _WAS_FREE)
+_FIRST_FEES = (
+    select(_fee.subscription, func.min(_fee.month)).where(_fee.amount > 0).group_by(_fee.subscription)
 )
-_MAYBE_EARNED = select(closed_months).where(_month.met.is_(False) | ENDS_LONGER_PERIOD | (_month.down_ms > 0))
+_MAYBE_EARNED = select(closed_months).where(
+    _month.met.is_(False)
+    | ENDS_LONGER_PERIOD
+    | ((_month.down_ms > 0) & _WAS_FREE.where(_event.subscription == _month.subscription).exists())
+)
 _CREDITED = (
     select(_entry.subscription, _entry.cause, _entry.period, func.max(_entry.booked_at).label("booked_at"))
     .where(_entry.kind == "credit")
@@ -84,13 +90,14 @@ def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -
     return awaited
 
 
-def usage_period(credit: CreditBalance | Row[Any], zone: str) -> CreditPeriod | None:
+def usage_period(credit: CreditBalance | Row[*tuple[Any, ...]], zone: str) -> CreditPeriod | None:
     """Returns the period whose usage fees count for the credit. No usage fee revises a goodwill credit."""
-    day = None if credit.cause == "goodwill" else credit_day(credit.period, zone)
-    return day and (credit.subscription, CalendarPeriod(month_of(day), period_length(credit.period)))
+    if credit.cause == "goodwill" or (day := credit_day(credit.period, zone)) is None:
+        return None
+    return credit.subscription, CalendarPeriod(month_of(day), period_length(credit.period))
 
 
-def _find_needed_fees(connection: Connection, ids: list[str] | SelectBase[str]) -> Iterator[_NeededFee]:
+def _find_needed_fees(connection: Connection, ids: list[str] | CompoundSelect[str]) -> Iterator[_NeededFee]:
     if not connection.scalar(select(HAS_USAGE)):
         return
     versions, revised = accepted_terms(connection), dict[CreditPeriod, int]()
@@ -104,11 +111,12 @@ def _find_needed_fees(connection: Connection, ids: list[str] | SelectBase[str]) 
         if row.subscription in known and versions.is_promised(row.terms):
             for period in _find_earning_periods(row, known[row.subscription], versions):
                 revised.setdefault((row.subscription, period), 0)
-    fees, first_fees = dict[tuple[str, date], Row[Any]](), dict[str, date]()
-    for row in connection.execute(select(usage_fees).where(_fee.subscription.in_(ids)).order_by(_fee.month)):
-        fees[row.subscription, row.month] = row
-        if row.amount:
-            first_fees.setdefault(row.subscription, row.month)
+    first_fees = dict(connection.execute(_FIRST_FEES.where(_fee.subscription.in_(ids))).all())
+    months = {month for _, period in revised for month in period.months}
+    entered = select(usage_fees).where(_fee.subscription.in_(ids), _fee.month.in_(months))
+    fees: dict[tuple[str, date], Any] = {
+        (one.subscription, one.month): one for one in connection.execute(entered)
+    }
     for (id, period), revised_at in revised.items():
         for month in period.months if id in known else ():
             is_expected = first_fees.get(id, date.max) < period.end or _is_free(known[id], month)
@@ -121,7 +129,7 @@ def _is_free(subscription: Subscription, month: date) -> bool:
 
 
 def _find_earning_periods(
-    closed: Row[Any], subscription: Subscription, versions: TermsVersions
+    closed: Any, subscription: Subscription, versions: TermsVersions
 ) -> Iterator[CalendarPeriod]:
     """Yields the periods that may earn a credit according to a closed month. A credit of 0 is in no ledger,
     so at a price of 0 a month also counts if its downtime would suffice for an outage's credit."""
