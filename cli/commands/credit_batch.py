@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +20,6 @@ app = click.Group("batch", help="Export credits to Xero, QuickBooks or CSV, and 
 _WARNINGS = {
     "fallen": "less is due by now than on {}. Cancel the batch, or delete these credit notes after the "
     "import and settle with --rejected",
-    "countries": "the customers are in several countries ({}), but a file has one tax rate. If their rates "
-    "differ, cancel the batch, and make one for each --country",
     "apostrophe": "these names get an apostrophe, so the import will not find their customers: {}",
 }
 
@@ -79,22 +78,41 @@ def list_batches(batch: str | None, as_json: bool) -> None:
 @click.option("--format", type=click.Choice(batches.FILE_FORMATS))
 @click.option("--notation", type=click.Choice(batches.NOTATIONS), help="Order of dates, and decimal comma.")
 @click.option("--account-code", help="The account in Xero.")
-@click.option("--tax", help="The name of the tax rate or code.")
+@click.option(
+    "--tax",
+    multiple=True,
+    metavar="[COUNTRY=]NAME",
+    help="The name of a country's tax rate or code, like FR='TVA 20%'; repeat it for each country. A NAME "
+    "alone is the rate of the whole file or, beside countries, of customers without a country.",
+)
 @click.option("--item", help="The product or service in QuickBooks.")
-def download_batch(batch: str, **options: str | None) -> None:
+def download_batch(batch: str, tax: tuple[str, ...] = (), **options: str | None) -> None:
     """Write BATCH to a file in this folder.
 
-    Options that you leave out are those of the last download.
+    Options that you leave out are those of the last download. Each country's tax rate is remembered.
     """
     details = _read_and_warn(batch)
     _warn_of_restore(details.restored_at)
-    body = {
+    body: dict[str, Any] = {
         name: getattr(details.options, name) if value is None else value for name, value in options.items()
     }
+    named = dict(map(_split_tax, tax))
+    body["tax"] = named.pop("", details.options.tax)
+    rates = body["tax"] or "none"
+    if named or (details.taxes and not tax):
+        body["taxes"], known = named, (details.taxes or {}) | named | {"": body["tax"]}
+        rates = ", ".join(
+            f"{one or 'no country'}={known.get(one) or 'none'}" for one in details.file_countries
+        )
+    elif body["tax"] and not tax and len(countries := [*filter(None, details.file_countries)]) > 1:
+        advice = f"name each country's rate with --tax {countries[0]}=NAME"
+        click.echo(
+            f"warning: {', '.join(countries)} all get the last download's tax rate; {advice}", err=True
+        )
     file = BILLING.request("POST", f"{batches.GET_BATCH.path_to(batch)}/downloads", body)
     name = Path(file.headers["Content-Disposition"].split('"')[1]).name
     Path(name).write_bytes(file.body)
-    advice = f"Its amounts exclude tax; tax rate: {body['tax'] or 'none'}"
+    advice = f"Its amounts exclude tax; tax rate: {rates}"
     click.echo(
         f"written: {name}. {advice if details.state == 'open' else 'It is settled: do not import it'}."
     )
@@ -124,6 +142,12 @@ def cancel_batch(batch: str, reason: str, lines: tuple[str, ...]) -> None:
     _report(BILLING.call(batches.CANCEL_BATCH, batch, body={"reason": reason, "lines": lines}, timeout_s=600))
 
 
+def _split_tax(text: str) -> tuple[str, str]:
+    """Splits a value of --tax into the country's code, or "" if it has none, and the name of the rate."""
+    found = re.fullmatch("([A-Za-z]{2})=(.*)", text)
+    return (found[1].upper(), found[2]) if found else ("", text)
+
+
 def _join(totals: dict[str, str]) -> str:
     return ", ".join(map(" ".join, totals.items())) or "nothing"
 
@@ -136,7 +160,8 @@ def _read_and_warn(batch: str) -> batches.BatchDetails:
     details = BILLING.call(batches.GET_BATCH, batch)
     due = {one.number: f"{one.number} (due: {one.currency} {one.due})" for one in details.lines}
     for name, found in details.warnings.items():
-        click.echo(f"warning: {_WARNINGS[name].format(', '.join(map(due.get, found, found)))}", err=True)
+        if text := _WARNINGS.get(name):  # billing of another release may have others
+            click.echo(f"warning: {text.format(', '.join(map(due.get, found, found)))}", err=True)
     return details
 
 

@@ -177,7 +177,9 @@ def test_the_lists_are_not_ready_while_billing_starts(
             page.close()
 
 
-def test_staff_filter_by_country_and_are_warned_of_several(browser, start_console, billing):
+def test_staff_filter_by_country_and_name_each_tax_rate_once(
+    browser, start_console, billing, tmp_path, monkeypatch
+):
     BILLING.put("/customers/A-2", {"name": "Customer 2", "country": "DE"})
     assert "to deduct: 1 (EUR 200.00)" in garant("credit batch make --key eu --country de --dry-run")
     with others_away() as others:
@@ -188,10 +190,39 @@ def test_staff_filter_by_country_and_are_warned_of_several(browser, start_consol
             expect(page.locator(".list li")).to_have_count(rows)
         expect(page.get_by_text("S-2 · DE")).to_be_visible()
         page.get_by_role("button", name="Create batch").click()
-        expect(page.get_by_text("several countries (CH, DE)")).to_be_visible()
+        expect(page.get_by_text("Credit notes dated 15 January 2026")).to_be_visible()
+        page.get_by_label("File for").select_option("quickbooks")
+        page.get_by_label("Dates and amounts").select_option("dmy")
+        page.get_by_label("Tax rate: Switzerland").fill("8.1%")
+        page.get_by_role("button", name="Download").click()
+        expect(page.get_by_label("Tax rate: Germany")).to_have_attribute("aria-invalid", "true")
+        page.get_by_label("Tax rate: Germany").fill("19%")
+        with page.expect_download() as download:
+            page.get_by_role("button", name="Download").click()
+        assert re.findall(r"[\d.]+%,\w+", Path(download.value.path()).read_text()) == ["8.1%,CHF", "19%,EUR"]
+        page.goto("/batches")
+        page.locator(".list a").click()
+        expect(page.get_by_label("Tax rate: Germany")).to_have_value("19%")
         page.close()
     (batch,) = garant_json("credit batch list")
-    assert "several countries (CH, DE)" in run(f"credit batch list {batch['batch']}").output
+    monkeypatch.chdir(tmp_path)
+    assert "tax rate: CH=8.1%, DE=19%." in garant(f"credit batch download {batch['batch']}")
+
+
+def test_the_command_takes_one_tax_rate_or_one_for_each_country(billing, tmp_path, monkeypatch):
+    def rates(options=""):
+        garant(f"credit batch download {batch} --format quickbooks --notation dmy {options}")
+        return [row.split(",")[-2] for row in Path(f"{batch}-quickbooks.csv").read_text().splitlines()[1:]]
+
+    monkeypatch.chdir(tmp_path)
+    BILLING.put("/customers/A-2", {"name": "Customer 2", "country": "DE"})
+    batch = garant("credit batch make --key january").splitlines()[-1].split()[0]
+    assert rates("--tax VAT=20") == rates() == ["VAT=20"] * 2
+    assert "CH, DE all get" in run(f"credit batch download {batch}").output
+    assert "is named for DE" in str(run(f"credit batch download {batch} --tax CH=8.1%").exception)
+    assert rates("--tax CH=8.1% --tax de=19%") == ["8.1%", "19%"]
+    assert rates("--tax One") == ["One"] * 2
+    assert rates() == ["8.1%", "19%"]
 
 
 def test_staff_reverse_lines_of_a_settled_batch(browser, start_console, billing):

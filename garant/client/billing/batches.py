@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Annotated, Final, Literal
 
 from garant.client.answer import Answer, ConfigDict, Field, StringConstraints
@@ -27,6 +28,17 @@ class ImportOptions(Answer):
     account_code: _Name = Field(default="", description="The account in Xero")
     tax: _Name = Field(default="", description="The name of the tax rate or code")
     item: _Name = Field(default="", description="The product or service in QuickBooks")
+
+
+class DownloadOptions(ImportOptions):
+    """A request for a batch's file. Release 0.5.0 refuses `taxes`, so they are no part of `ImportOptions`."""
+
+    taxes: dict[Annotated[str, StringConstraints(pattern="^[A-Z]{2}$")], _Name] | None = Field(
+        default=None,
+        description="The names of tax rates by country, which are remembered. If this is given, even as {}, "
+        "each customer gets the rate of its country, and `tax` is for customers without a known country. "
+        "Otherwise all get `tax`",
+    )
 
 
 class _Amount(Answer):
@@ -89,11 +101,19 @@ class BatchDetails(BatchResponse):
     lines: list[BatchLine]
     warnings: dict[str, list[str]] = Field(
         description="What to check before the import. fallen: the credit notes for more than is due now. "
-        "countries: those of the customers, if there are several, because a file has one tax rate. "
         "apostrophe: the customers' names that get one in the file"
     )
     options: ImportOptions = Field(description="Those last used; the tax only of a batch in this currency")
+    taxes: dict[str, str] | None = Field(
+        default=None, description="The tax rates that staff have named, by country; null in release 0.5.0"
+    )
+    document_date: date | None = Field(default=None, description="The date of the batch's credit notes")
     restored_at: TimeText | None = Field(description=_RESTORED)
+
+    @property
+    def file_countries(self) -> list[str]:
+        """The countries of the customers in the file, with "" for customers without a known country."""
+        return sorted({one.country for one in self.lines if one.state != "cancelled"})
 
 
 LIST_CREDITS_TO_BATCH = Endpoint("GET", "/credit-batches/next", CreditsToBatch)

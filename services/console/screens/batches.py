@@ -12,6 +12,7 @@ from services.console.pages.paging import cut_page
 from services.console.people import Role
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
+from shared.user_input.countries import country_names
 
 SCREEN = Screen("batches", position=7, shortcut="", parent="credits", needs="batches")
 
@@ -55,7 +56,12 @@ def show_batch(request: StaffRequest, batch: str) -> Response:
     request.customers.read_names(one.account for one in details.lines)
     formats = name_choices(request.locale, "format", batches.FILE_FORMATS)
     notations = name_choices(request.locale, "notation", batches.NOTATIONS)
-    return request.render("batch.html", batch=details, formats=formats, notations=notations)
+    names = country_names(request.locale.language)
+    codes = [] if details.taxes is None else filter(None, details.file_countries)
+    countries = {code: names.get(code, code) for code in codes}
+    return request.render(
+        "batch.html", batch=details, formats=formats, notations=notations, countries=countries
+    )
 
 
 @SCREEN.post("/{batch}/download", Role.BILLING)
@@ -64,7 +70,14 @@ def download(request: StaffRequest, batch: str) -> Response:
     form = request.form
     chosen = form.choice("format", batches.FILE_FORMATS)
     options: dict[str, Any] = {"format": chosen, "item": form.line("item", 100, required=False)}
-    options |= {name: form.line(name, 100, required=chosen == "xero") for name in ("account_code", "tax")}
+    options["account_code"] = form.line("account_code", 100, required=chosen == "xero")
+    fields = [name for name in form.values if name.partition("_")[0] == "tax"]
+    needs_tax = chosen == "xero" or (
+        chosen == "quickbooks" and any(form.values[name].strip() for name in fields)
+    )
+    taxes = {name[len("tax_") :]: form.line(name, 100, required=needs_tax) for name in fields}
+    options["tax"] = taxes.pop("", form.values.get("last_tax", ""))
+    options |= {"taxes": taxes} if taxes else {}
     options["notation"] = form.line("notation", required=chosen != "csv")
     if not form.errors:
         with form.sending():

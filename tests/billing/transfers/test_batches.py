@@ -13,8 +13,9 @@ from msgspec import structs
 from sqlalchemy import insert
 
 from cli.audit.checks.billing_credits import _compare_ledger
+from garant.client.billing.batches import ImportOptions
 from garant.client.billing.customers import Customer
-from garant.errors import Conflict
+from garant.errors import Conflict, InvalidRequest
 from garant.time import DAY
 from services.billing.api import build_api
 from services.billing.app import serve
@@ -27,6 +28,7 @@ from services.billing.restore.transfers import restore_transfers
 from services.billing.runtime.clock_jumps import check_clock
 from services.billing.tables import restores
 from services.billing.transfers.batches import store
+from services.billing.transfers.batches.files import choose_taxes
 from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.switch_issuer import switch_issuer
@@ -378,7 +380,7 @@ def test_countries_and_currencies_are_kept_apart_for_the_tax(desk):
         (
             (swiss, "", "8.1%", {}),
             (german, "", "19%", {}),
-            (desk.waiting(), "", "mixed", {"countries": ["DE", "FR"]}),
+            (desk.waiting(), "", "mixed", {}),
             (swiss, "8.1%", "", {}),
         )
     ):
@@ -387,6 +389,44 @@ def test_countries_and_currencies_are_kept_apart_for_the_tax(desk):
         assert (made["options"]["tax"], made["warnings"]) == (prefilled, warnings)
         desk.rows(made["batch"], tax=tax)
         desk.post(made["batch"], "cancellation", reason="not-imported")
+
+
+@ON_BOTH
+def test_one_file_has_the_tax_rate_of_each_country(desk):
+    def rates(**options):
+        return [one["*TaxType"] for one in desk.rows(batch, **XERO | options)]
+
+    desk.name("Acme")
+    for number, country in ((2, "DE"), (3, "FR")):
+        same = {"subscription": f"S-{number}", "account": f"A-{number}"}
+        desk.start(**same)
+        desk.book(credit("20.00", **same))
+        desk.http.put(f"/customers/A-{number}", json={"name": "Acme", "country": country})
+    batch = desk.batch()
+    for format in ("xero", "quickbooks"):
+        refusal = desk.post(batch, "downloads", **XERO | {"format": format}, taxes={"FR": "20%"})
+        assert "no tax rate is named for CH, DE;" in refusal.json()["detail"]
+    assert len(desk.rows(batch, format="quickbooks", notation="dmy", taxes={})) == 3
+    named = {"CH": "8.1%", "DE": "19%", "FR": "20%"}
+    assert rates(taxes=named, tax="") == ["8.1%", "19%", "20%"]
+    assert rates(tax="One") == ["One"] * 3
+    assert rates(taxes={"DE": "7%"}) == ["8.1%", "7%", "20%"]
+    details = desk.http.get(f"/credit-batches/{batch}").json()
+    assert (details["taxes"], details["options"]) == (named | {"DE": "7%"}, XERO | {"item": ""})
+
+
+def test_only_customers_without_a_country_get_the_plain_tax_rate():
+    countries, named = {"A-1": "FR", "A-2": ""}, {"FR": "20%"}
+    assert choose_taxes(countries, named, ImportOptions(**XERO)) == {"A-1": "20%", "A-2": XERO["tax"]}
+    with pytest.raises(InvalidRequest, match="for customers without a country"):
+        choose_taxes(countries, named, ImportOptions(format="xero"))
+
+
+def test_the_credit_notes_keep_their_date_when_the_time_zone_changes(desk):
+    batch = desk.batch()
+    moved = Desk(desk, structs.replace(ELSEWHERE, zone="Pacific/Kiritimati"))
+    shown = moved.http.get(f"/credit-batches/{batch}").json()["document_date"]
+    assert moved.rows(batch)[0]["date"] == shown == "2026-01-15"
 
 
 def test_the_files_have_the_makers_columns_and_signs(desk):

@@ -11,10 +11,17 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Body, Query, Response
 from sqlalchemy import Connection, Engine, Row, Select, desc, func, or_, select, tuple_, update
 
-from garant.client.billing.batches import BatchDetails, BatchResponse, CreditsToBatch, ImportOptions
+from garant.client.billing.batches import (
+    BatchDetails,
+    BatchResponse,
+    CreditsToBatch,
+    DownloadOptions,
+    ImportOptions,
+)
 from garant.errors import Conflict
 from garant.money import parse_amount
 from garant.time import DAY
+from services.billing.credits.batch_lines import batch_date
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.credits.write_offs.owed import read_owed
 from services.billing.customers.parties import InvoicingRules, iso_country
@@ -24,8 +31,8 @@ from services.billing.runtime.change_cache import ChangeCache
 from services.billing.runtime.clock_jumps import read_clock_jump
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.subscriptions.usage.missing import find_awaited_usage, usage_period
-from services.billing.tables import batch_lines, credit_transfers, customers, restores
-from services.billing.transfers.batches.files import FORMULA, write_file
+from services.billing.tables import batch_lines, country_taxes, credit_transfers, customers, restores
+from services.billing.transfers.batches.files import FORMULA, choose_taxes, write_file
 from services.billing.transfers.batches.store import (
     cancel_batch,
     make_batch,
@@ -37,7 +44,7 @@ from services.billing.transfers.batches.store import (
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import IS_TO_DEDUCT, NO_CONNECTOR
 from shared.calendar import local_date
-from shared.database import Clock, read_transaction, write_transaction
+from shared.database import Clock, read_transaction, upsert_all, write_transaction
 from shared.requests.billing.batches import BatchQuery, CancelBatch, MakeBatch, SettleBatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
@@ -148,18 +155,26 @@ def credit_batch_routes(
         with read_transaction(engine) as connection:
             lines = read_lines(connection, batch)
             more = {"options": _read_options(connection, lines), "restored_at": find_restore(connection)}
+            more |= {"taxes": _read_taxes(connection), "document_date": batch_date(batch)}
             return _describe(lines) | _check_lines(connection, lines) | more
 
     @routes.post("/{batch}/downloads", response_class=Response)
-    def download(batch: AnyId, options: Annotated[ImportOptions, Body()]) -> Response:
+    def download(batch: AnyId, options: Annotated[DownloadOptions, Body()]) -> Response:
         """Returns the batch as a file, without its cancelled lines, and remembers the options."""
         with write_transaction(engine) as connection:
             if not (lines := [one for one in read_lines(connection, batch) if one.state != "cancelled"]):
                 raise Conflict(f"{batch} is cancelled and must not be imported; make a new batch")
             names = dict(list_names(connection, {one.account for one in lines}, limit=None))
-            name, content = write_file(lines, names, local_date(lines[0].made_at, rules.zone), options)
+            taxes = None
+            if options.taxes is not None:
+                named = {iso_country(code): tax for code, tax in sorted(options.taxes.items())}
+                upsert_all(connection, country_taxes, [{"country": one, "tax": named[one]} for one in named])
+                known = _read_countries(connection, [one.account for one in lines])
+                countries = {one.account: known[one.account] for one in lines}
+                taxes = choose_taxes(countries, _read_taxes(connection), options)
+            name, content = write_file(lines, names, batch_date(batch), options, taxes)
             remember = update(batch_lines).filter_by(number=f"{batch}-001")
-            connection.execute(remember.values(options=options.model_dump_json()))
+            connection.execute(remember.values(options=options.model_dump_json(exclude={"taxes"})))
         headers = {"Content-Disposition": f'attachment; filename="{name}"'}
         return Response(content, 200, headers, "text/csv" if name.endswith(".csv") else "application/zip")
 
@@ -197,6 +212,10 @@ def _read_options(connection: Connection, lines: Sequence[Row[Any]]) -> ImportOp
     return latest.model_copy(update={"tax": alike.tax})
 
 
+def _read_taxes(connection: Connection) -> dict[str, str]:
+    return dict(connection.execute(select(country_taxes).where(country_taxes.c.tax != "")).all())
+
+
 def _read_countries(connection: Connection, accounts: Select[str] | list[str]) -> dict[str, str]:
     """Returns the customers' countries by account, and "" for an account without billing details."""
     rows = connection.execute(select(customers).where(customers.c.account.in_(accounts)))
@@ -212,8 +231,7 @@ def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str,
     due = {credit: 0 if one.held else max(one.open, 0) for credit, one in balances.items()}
     fallen = {one.number: due[one.credit] for one in open_lines if due.get(one.credit, inf) < one.amount}
     countries = _read_countries(connection, [one.account for one in lines])
-    of_file = sorted({countries[one.account] for one in open_lines} - {""})
-    warnings = {"fallen": list(fallen), "countries": of_file if len(of_file) > 1 else []}
+    warnings = {"fallen": list(fallen)}
     names = list_names(connection, {one.account for one in open_lines}, limit=None) if open_lines else ()
     warnings["apostrophe"] = [name for _, name in names if FORMULA.match(name)]
     return {

@@ -36,12 +36,36 @@ _MAX_QUICKBOOKS_NOTES = 100
 FORMULA = re.compile(r"(?=\s*[=+\-@＝＋－＠])")
 
 
+def choose_taxes(
+    countries: Mapping[str, str], named: Mapping[str, str], options: ImportOptions
+) -> dict[str, str]:
+    """Returns the tax rate of each account in `countries`: the rate `named` for its country, or that of the
+    `options` if its country is unknown. Raises InvalidRequest if the import needs a rate that is missing."""
+    taxes = {account: named.get(code, "") if code else options.tax for account, code in countries.items()}
+    # QuickBooks needs no tax codes from a vendor who charges no tax, and otherwise one on every line.
+    is_needed = options.format == "xero" or (options.format == "quickbooks" and any(taxes.values()))
+    missing = {countries[one] or "customers without a country" for one, tax in taxes.items() if not tax}
+    if is_needed and missing:
+        raise InvalidRequest(
+            f"no tax rate is named for {', '.join(sorted(missing))}; enter it on the batch's page, or see "
+            "--tax in `garant credit batch download --help`"
+        )
+    return taxes
+
+
 def write_file(
-    lines: Sequence[Row[Any]], names: Mapping[str, str], day: date, options: ImportOptions
+    lines: Sequence[Row[Any]],
+    names: Mapping[str, str],
+    day: date,
+    options: ImportOptions,
+    taxes: Mapping[str, str] | None = None,
 ) -> tuple[str, bytes]:
     """Returns the name and content of the file. What is too long for one import comes as a ZIP of several
-    files. `names` has the customers' names by account. Raises InvalidRequest for what an import lacks."""
-    if missing := [name for name in _REQUIRED[options.format] if not getattr(options, name)]:
+    files. `names` has the customers' names by account, and `taxes` their tax rates if not all get that of
+    the `options`. Raises InvalidRequest for what an import lacks."""
+    taxes = taxes or {one.account: options.tax for one in lines}
+    given = options.model_dump() | {"tax": all(taxes.values())}
+    if missing := [name for name in _REQUIRED[options.format] if not given[name]]:
         raise InvalidRequest(f"this format needs: {', '.join(missing).replace('_', ' ')}")
     if options.format != "csv" and (nameless := sorted({one.account for one in lines} - names.keys())):
         raise InvalidRequest(
@@ -50,21 +74,28 @@ def write_file(
         )
     name, size = f"{lines[0].batch}-{options.format}", _MAX_QUICKBOOKS_NOTES
     if options.format != "quickbooks" or len(lines) <= size:
-        return f"{name}.csv", _write_csv(lines, names, day, options)
+        return f"{name}.csv", _write_csv(lines, names, taxes, day, options)
     with ZipFile(content := io.BytesIO(), "w") as archive:
         for part, start in enumerate(range(0, len(lines), size), 1):
-            rows = _write_csv(lines[start : start + size], names, day, options)
+            rows = _write_csv(lines[start : start + size], names, taxes, day, options)
             archive.writestr(ZipInfo(f"{name}-{part}.csv"), rows)
     return f"{name}.zip", content.getvalue()
 
 
-def _write_csv(lines: Sequence[Row[Any]], names: Mapping[str, str], day: date, how: ImportOptions) -> bytes:
+def _write_csv(
+    lines: Sequence[Row[Any]],
+    names: Mapping[str, str],
+    taxes: Mapping[str, str],
+    day: date,
+    how: ImportOptions,
+) -> bytes:
     columns = [column.partition("=") for column in _COLUMNS[how.format].split()]
     is_plain, writer = how.format == "csv", csv.writer(text := io.StringIO())
     dated = f"{day:%F}" if is_plain else f"{day:%m/%d/%Y}" if how.notation == "mdy" else f"{day:%d/%m/%Y}"
     writer.writerow(heading for heading, _, _ in columns)
     for line in lines:
-        texts = line._asdict() | how.model_dump() | {"customer": names.get(line.account)}
+        texts = line._asdict() | how.model_dump()
+        texts |= {"customer": names.get(line.account), "tax": taxes[line.account]}
         amount = format_amount(-line.amount if how.format == "xero" else line.amount)
         amount = amount.replace(".", ",") if how.notation == "dmy-comma" and not is_plain else amount
         own = {"amount": amount, "date": dated, "quantity": "1"}
