@@ -90,7 +90,8 @@ def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now:
         balances = compute_balances(read_entries(connection, *ids)) if awaited else []
     for one in balances:
         may_wait = one.credit in credits and not (one.is_unclaimed or one.held or one.declined_revision)
-        if may_wait and (key := usage_period(one, zone)) and key in awaited:
+        key = usage_period(one.subscription, one.cause, one.period, zone)
+        if may_wait and key and key in awaited:
             waits_until = max(day_start(key[1].end, zone), one.booked_at) + MAX_USAGE_WAIT_MS
             if now < waits_until:
                 retries[one.credit] = min(awaited[key], waits_until)

@@ -14,7 +14,6 @@ from sqlalchemy import CompoundSelect, Connection, Row, func, select, union
 
 from garant.client.billing.usage import UsageMonth
 from garant.time import DAY, HOUR, MINUTE
-from services.billing.credits.balances import CreditBalance
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import ENDS_LONGER_PERIOD, read_longer_period
 from services.billing.subscriptions.plans import terms_on
@@ -90,11 +89,11 @@ def find_awaited_usage(connection: Connection, ids: Collection[str], now: int) -
     return awaited
 
 
-def usage_period(credit: CreditBalance | Row[*tuple[Any, ...]], zone: str) -> CreditPeriod | None:
-    """Returns the period whose usage fees count for the credit. No usage fee revises a goodwill credit."""
-    if credit.cause == "goodwill" or (day := credit_day(credit.period, zone)) is None:
+def usage_period(subscription: str, cause: str, period: str, zone: str) -> CreditPeriod | None:
+    """Returns the period whose usage fees count for a credit. No usage fee revises a goodwill credit."""
+    if cause == "goodwill" or (day := credit_day(period, zone)) is None:
         return None
-    return credit.subscription, CalendarPeriod(month_of(day), period_length(credit.period))
+    return subscription, CalendarPeriod(month_of(day), period_length(period))
 
 
 def _find_needed_fees(connection: Connection, ids: list[str] | CompoundSelect[str]) -> Iterator[_NeededFee]:
@@ -102,7 +101,7 @@ def _find_needed_fees(connection: Connection, ids: list[str] | CompoundSelect[st
         return
     versions, revised = accepted_terms(connection), dict[CreditPeriod, int]()
     for row in connection.execute(_CREDITED.where(_entry.subscription.in_(ids))):
-        if key := usage_period(row, versions.zone):
+        if key := usage_period(row.subscription, row.cause, row.period, versions.zone):
             revised[key] = max(revised.get(key, 0), row.booked_at)
     closed = connection.execute(_MAYBE_EARNED.where(_month.subscription.in_(ids))).all()
     involved = {id for id, _ in revised} | {row.subscription for row in closed}

@@ -88,9 +88,10 @@ def credit_batch_routes(
                 "declined": balance.decline_reason and not balance.declined,
                 "quiet": transfer.subscription in quiet,
             }
+            period = usage_period(balance.subscription, balance.cause, balance.period, rules.zone)
             yield transfer._asdict() | {
                 "caution": next(filter(cautions.get, cautions), None),
-                "awaits_usage": usage_period(balance, rules.zone) in awaited,
+                "awaits_usage": period in awaited,
             }
 
     @routes.get("/next", response_model=CreditsToBatch)
