@@ -101,6 +101,7 @@ class BatchDetails(BatchResponse):
     lines: list[BatchLine]
     warnings: dict[str, list[str]] = Field(
         description="What to check before the import. fallen: the credit notes for more than is due now. "
+        "countries: those of the customers, if there are several, so that one tax rate may not fit all. "
         "apostrophe: the customers' names that get one in the file"
     )
     options: ImportOptions = Field(description="Those last used; the tax only of a batch in this currency")

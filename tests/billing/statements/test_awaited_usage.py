@@ -93,11 +93,15 @@ async def test_an_email_goes_out_although_no_revision_comes(post, billing, janua
     assert "75.00" in words((await post.send(1))["C-1"])
 
 
-async def test_an_outages_email_waits_for_the_end_of_its_month(post, billing, january):
-    billing.book(credit("75.00", cause="outage", period="2027-01-01T01:00:00.000Z"))
-    post.services.at("2027-02-10 23:58")
-    assert not await post.send(1)
-    assert list(await post.send(1)) == ["C-1"]
+@pytest.mark.parametrize(("day", "waits"), [("2027-01-21", False), ("2027-01-23", True)])
+async def test_an_outages_email_waits_only_if_its_month_ends_within_ten_days(
+    post, billing, january, day, waits
+):
+    post.services.at(f"{day} 12:00")
+    billing.book(credit("75.00", cause="outage", period=f"{day}T01:00:00.000Z"))
+    assert list(await post.send()) == ([] if waits else ["C-1"])
+    post.services.at("2027-02-02 12:00")
+    assert list(await post.send()) == (["C-1"] if waits else [])
 
 
 @pytest.mark.parametrize("page_size", [100, 1])
@@ -114,7 +118,7 @@ async def test_a_request_for_a_claim_passes_a_credit_that_waits(
 
 
 async def test_goodwill_does_not_wait(post, billing, january):
-    billing.book(credit("75.00", cause="outage", period="2027-01-01T01:00:00.000Z"))
+    billing.book(credit("75.00", **DECEMBER))
     give_goodwill(billing)
     text = await post.text()
     assert ("20.00" in text, "75.00" in text) == (True, False)

@@ -380,7 +380,7 @@ def test_countries_and_currencies_are_kept_apart_for_the_tax(desk):
         (
             (swiss, "", "8.1%", {}),
             (german, "", "19%", {}),
-            (desk.waiting(), "", "mixed", {}),
+            (desk.waiting(), "", "mixed", {"countries": ["DE", "FR"]}),
             (swiss, "8.1%", "", {}),
         )
     ):

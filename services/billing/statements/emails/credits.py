@@ -80,9 +80,9 @@ def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
 
 
 def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> list[Row[Any]]:
-    """Puts off the credits that await a usage fee, and returns the other rows. The ten days begin when the
-    credit's period ends, or when the credit is granted if that is later. Only the news of an approved amount
-    waits: a request for a claim, its receipt and a decline do not."""
+    """Puts off the credits that await a usage fee, and returns the other rows. A credit waits for ten days
+    from its grant, and only if its period ends by then, because the fee cannot be known earlier. Only the
+    news of an approved amount waits: a request for a claim, its receipt and a decline do not."""
     credits, retries = {one.credit for one in rows}, dict[str, int]()
     ids = {credit_subscription(one) for one in credits}
     with read_transaction(engine) as connection:
@@ -92,8 +92,8 @@ def _put_off_for_usage(engine: Engine, rows: Sequence[Row[Any]], zone: str, now:
         may_wait = one.credit in credits and not (one.is_unclaimed or one.held or one.declined_revision)
         key = usage_period(one.subscription, one.cause, one.period, zone)
         if may_wait and key and key in awaited:
-            waits_until = max(day_start(key[1].end, zone), one.booked_at) + MAX_USAGE_WAIT_MS
-            if now < waits_until:
+            waits_until = one.booked_at + MAX_USAGE_WAIT_MS
+            if max(now, day_start(key[1].end, zone)) < waits_until:
                 retries[one.credit] = min(awaited[key], waits_until)
     if retries:
         with write_transaction(engine) as connection:

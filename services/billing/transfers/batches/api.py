@@ -232,7 +232,8 @@ def _check_lines(connection: Connection, lines: Sequence[Row[Any]]) -> dict[str,
     due = {credit: 0 if one.held else max(one.open, 0) for credit, one in balances.items()}
     fallen = {one.number: due[one.credit] for one in open_lines if due.get(one.credit, inf) < one.amount}
     countries = _read_countries(connection, [one.account for one in lines])
-    warnings = {"fallen": list(fallen)}
+    of_file = sorted({countries[one.account] for one in open_lines} - {""})
+    warnings = {"fallen": list(fallen), "countries": of_file if len(of_file) > 1 else []}
     names = list_names(connection, {one.account for one in open_lines}, limit=None) if open_lines else ()
     warnings["apostrophe"] = [name for _, name in names if FORMULA.match(name)]
     return {
