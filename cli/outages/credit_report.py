@@ -79,6 +79,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 **({"claim": {"until": each.claim_until}} if each.needs_claim else {}),
                 **({"at_end": "forfeited"} if each.forfeits else {}),
                 **({"payable": format_amount(each.payable)} if each.payable else {}),
+                **({"overpaid": format_amount(each.overpaid)} if each.overpaid else {}),
                 **({"limited_by": each.limited_by} if each.limited_by else {}),
                 "held": each.held if preview.knows_holds else None,
             }
@@ -90,6 +91,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 "difference": format_amount(total.difference),
                 "held": format_amount(total.held) if preview.knows_holds else None,
                 "expected": format_amount(total.expected),
+                **({"overpaid": format_amount(total.overpaid)} if total.overpaid else {}),
             }
             for total in preview.totals
         ],
@@ -118,6 +120,7 @@ def _row(change: CreditChange) -> tuple[str, ...]:
     notes += [f"limited by the {change.limited_by}"] if change.limited_by else []
     notes += ["on hold"] if change.held else []
     notes += [f"{format_amount(change.payable)} becomes payable"] if change.payable > 0 else []
+    notes += [f"{format_amount(change.overpaid)} of the decrease already deducted"] if change.overpaid else []
     if change.is_expired:
         notes.append(f"expired after {change.claim_until}")
     elif change.needs_claim:
@@ -157,6 +160,12 @@ def _summary(preview: CreditPreview) -> list[str]:
                 f"warning: {total.currency} {format_amount(total.payable)} becomes payable: credits that "
                 "were unclaimed, expired or written off."
             )
+        if total.overpaid:
+            lines.append(
+                f"warning: {total.currency} {format_amount(total.overpaid)} was already deducted or paid "
+                "out, and will be overpaid. It is offset against other credits of the same subscription, "
+                "and never invoiced."
+            )
         if total.unclaimed_again:
             lines.append(f"{total.currency} {format_amount(total.unclaimed_again)} needs a claim again.")
     for one in preview.terminations:
@@ -168,7 +177,9 @@ def _summary(preview: CreditPreview) -> list[str]:
             "issues and emails credit notes for these automatically."
         )
     if preview.revisions and not preview.knows_holds:
-        lines.append("Billing could not be asked which of them would be put on hold, or become payable.")
+        lines.append(
+            "Billing could not be asked which of them would be put on hold, become payable or be overpaid."
+        )
     if preview.unrecorded:
         lines.append("This includes events that are published, but not recorded in the journal yet.")
     lines += [f"warning: An event would be rejected: {one_line(reason)}" for reason in preview.rejected]

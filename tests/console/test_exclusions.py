@@ -78,13 +78,24 @@ def test_each_clause_is_offered_once_in_the_vendors_language() -> None:
     assert request.render.call_args.kwargs["clauses"] == [("Höhere Gewalt", "Höhere Gewalt")]
 
 
-def test_a_preview_for_the_open_month_is_headed_by_the_expected_change() -> None:
-    ids = "A-1", "S-1", "S-1/uptime/2027-06", "uptime", "2027-06", "2027-06"
-    preview = CreditPreview([CreditChange(*ids, "CHF", 60_00, 0, 60_00, "expected")])
+IDS = "A-1", "S-1", "S-1/uptime/2027-06", "uptime", "2027-06", "2027-06"
+
+
+def read_preview(change: CreditChange) -> str:
     locale = read_locale("en", "targets")
     values = {"request": MagicMock(), "locale": locale, "t": locale.text, "credit_name": Mock()}
     values["customer_name"] = str
     macros = _environment().get_template("targets/credit_preview.html").make_module(values)
-    words = Markup(macros.credits(preview)).striptags()  # noqa: S704
+    return Markup(macros.credits(CreditPreview([change]))).striptags()  # noqa: S704
+
+
+def test_a_preview_says_how_much_of_a_decrease_was_already_deducted() -> None:
+    words = read_preview(CreditChange(*IDS, "CHF", 60_00, 10_00, 60_00, "changed", deducted=40_00))
+    assert "CHF 30.00 was already deducted or paid out, and will be" in words
+    assert "CHF 40.00 was already deducted or paid out, so this change overpays CHF 30.00" in words
+
+
+def test_a_preview_for_the_open_month_is_headed_by_the_expected_change() -> None:
+    words = read_preview(CreditChange(*IDS, "CHF", 60_00, 0, 60_00, "expected"))
     assert "CHF 60.00 less in credits" in words
     assert "CHF 0.00 more" not in words

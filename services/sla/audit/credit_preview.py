@@ -105,6 +105,12 @@ class CreditChange(Struct, frozen=True):
     def difference(self) -> int:
         return self.after - self.before
 
+    @property
+    def overpaid(self) -> int:
+        """How much of the decrease the customer has already received. An excess that an earlier correction
+        left does not count again."""
+        return max(min(self.deducted, self.before) - self.after, 0)
+
 
 class TerminationChange(Struct, frozen=True, order=True):
     """The period that ends with the closed `month` would give a right to terminate, or no longer."""
@@ -127,6 +133,8 @@ class CurrencyTotal(Struct):
     payable: int = 0
     """What becomes payable of credits that had to be claimed, or were written off."""
     unclaimed_again: int = 0
+    overpaid: int = 0
+    """The part of the decreases that was already deducted or paid out."""
 
 
 class CreditPreview(Struct, frozen=True):
@@ -165,6 +173,7 @@ class CreditPreview(Struct, frozen=True):
                 total.on_claim += max(change.difference, 0) if change.needs_claim else 0
                 total.payable += max(change.payable, 0)
                 total.unclaimed_again += max(-change.payable, 0)
+                total.overpaid += change.overpaid
         return [totals[currency] for currency in sorted(totals)]
 
     @property

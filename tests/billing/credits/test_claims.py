@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from cli.audit.checks.billing_credits import compare_billing_credits
-from cli.outages.credit_report import print_credits
+from cli.outages.credit_report import credits_as_json, print_credits
 from garant.errors import InvalidRequest, NotFound
 from garant.terms import Claim, CreditTerms, Plan
 from garant.time import DAY
@@ -237,15 +237,32 @@ def preview_plan(billing, http, story, plan):
     return preview
 
 
-def test_a_preview_says_what_was_deducted_of_a_credit_that_falls(billing, http):
+def test_a_preview_says_what_was_deducted_of_a_credit_that_falls(billing, http, capsys):
     story = run_november(
         promise(plans={"free": Plan(uptime=None, outage=None)}), lasting("2026-11-10 00:00", DAY)
     )
     billing.clock.now = story.now
     billing.book(*granted(story.emitted))
-    billing.settle("S-1/uptime/2026-11", "100.00")
-    (change,) = preview_plan(billing, http, story, "free").changes
-    assert (change.after, change.deducted) == (0, 100_00)
+    billing.settle("S-1/uptime/2026-11", "70.00")
+    preview = preview_plan(billing, http, story, "free")
+    (change,) = preview.changes
+    assert (change.before, change.after, change.deducted) == (100_00, 0, 70_00)
+    print_credits(preview)
+    printed, listed = capsys.readouterr().out, credits_as_json(preview)
+    assert "70.00 of the decrease already deducted" in printed
+    assert "CHF 70.00 was already deducted or paid out, and will be overpaid" in printed
+    assert [one["overpaid"] for one in (*listed["credits"], *listed["totals"])] == ["70.00", "70.00"]
+
+
+def test_only_the_received_part_of_each_decrease_is_overpaid():
+    def change(currency, before, after, deducted):
+        ids = "A-1", "S-1", CREDIT, "uptime", "2025-11", "2025-11"
+        return CreditChange(*ids, currency, before, after, max(before, after), "changed", deducted=deducted)
+
+    lowered_twice, still_open, raised = ("CHF", 80, 50, 100), ("CHF", 100, 60, 40), ("CHF", 20, 30, 100)
+    preview = CreditPreview([change(*one) for one in (lowered_twice, still_open, raised, ("EUR", 9, 2, 7))])
+    assert [one.overpaid for one in preview.changes] == [30, 0, 0, 5]
+    assert [(one.currency, one.overpaid) for one in preview.totals] == [("CHF", 30), ("EUR", 5)]
 
 
 @pytest.mark.parametrize(("is_claimed", "payable"), [(False, 100_00), (True, 0)])
