@@ -68,16 +68,19 @@ def test_garants_own_credit_note_is_not_shown_as_a_manual_settlement(services, r
     billing.issue("2026-12-15", rules)
     billing.book(credit("10.00", period="2026-09", subscription="S-5", account="ended", rule="none"))
     (number,) = issue_credit_notes(billing.engine, rules, billing.clock)
-    page = read("S-5/uptime/2026-09", "ended")[0]
-    assert f"CHF 10.00 settled by credit note {number}" in page
-    assert "manually" not in page
+    for page in read("S-5/uptime/2026-09", "ended"):
+        assert f"CHF 10.00 settled by credit note {number}" in page
+        assert "manually" not in page
 
 
 def test_a_typed_reason_is_not_taken_for_garants_own_credit_note(services, read):
     billing, name = services.billing, "S-3/uptime/2026-09"
     billing.book(credit("10.00", period="2026-09", subscription="S-3", rule="none"))
     settle_credit(billing.engine, "S-3", name, Amount(10_00), "PAY-7", "credit note 7", billing.clock)
-    assert "CHF 10.00 settled manually: credit note 7" in read(name, "A-1")[0]
+    for_staff, for_customer = read(name, "A-1")
+    assert "CHF 10.00 settled manually: credit note 7" in for_staff
+    assert "CHF 10.00 paid out" in for_customer
+    assert "paid out or offset" not in for_customer
 
 
 def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):

@@ -37,7 +37,7 @@ def test_staff_mark_the_ticked_credits(browser, start_console, tmp_path, monkeyp
 
         portal = new_portal("A-1", clock=services.clock)
         assert "has been deducted or paid out" in portal.get(f"/credits/{CLAIMABLE}").text
-        assert "Paid out or offset" in text_of(portal.get("/statements/2026-11.pdf").content)
+        assert "Paid out" in text_of(portal.get("/statements/2026-11.pdf").content)
 
         page.goto("/invoices")
         page.get_by_text("Export invoices and credit notes").click()

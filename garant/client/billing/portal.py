@@ -105,6 +105,7 @@ class OwnEntry(Answer):
     )
     undo_reason: str | None = Field(default=None, description="Set if the entry undoes a settlement by hand")
     is_offset: bool = Field(default=False, description="Whether it offsets one credit against another")
+    credit_note: str | None = Field(default=None, description="The number of Garant's own credit note")
     decline_reason: str | None = Field(default=None, description="Empty if a decline is taken back")
 
 

@@ -33,6 +33,12 @@ class CreditPart(Answer):
         "deadline",
     )
     decline_reason: str | None = Field(default=None, description="Set if a written-off part was declined")
+    settled_as: str | None = Field(
+        default=None,
+        description="How a `settled` part was settled: payout, waiver, offset (against another credit), or "
+        "credit-note",
+    )
+    credit_note: str | None = Field(default=None, description="The number of Garant's own credit note")
 
 
 class CreditRevision(Answer):

@@ -69,16 +69,26 @@ def add_calculations(credits: Sequence[StatementCredit], records: Mapping[str, M
 
 def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
     """What a voided invoice deducted cancels out with its reversal."""
-    sums = Counter[tuple[Outcome, str | None]]()
+    sums = Counter[tuple[Outcome, str | None, str | None, str | None]]()
     for entry in entries:
         if entry.kind == "write-off":
-            sums["written-off", None] -= entry.amount
+            sums["written-off", None, None, None] -= entry.amount
+        elif document := entry.invoice or entry.document:
+            sums["deducted", document, None, None] -= entry.amount
         elif entry.kind != "credit":
-            document = entry.invoice or entry.document
-            sums["deducted" if document else "settled", document] -= entry.amount
-    for (outcome, document), amount in sums.items():
+            sums["settled", None, _name_settlement(entry), entry.credit_note] -= entry.amount
+    for (outcome, document, how, note), amount in sums.items():
         if amount:
-            yield CreditPart(outcome=outcome, amount=amount, document=document)
+            yield CreditPart(
+                outcome=outcome, amount=amount, document=document, settled_as=how, credit_note=note
+            )
+
+
+def _name_settlement(entry: LedgerEntry) -> str:
+    """An entry that undoes a payout or a waiver gets the same name, so that the two cancel out."""
+    if entry.purpose in ("offset", "credit-note"):
+        return entry.purpose
+    return "payout" if (entry.amount < 0) != entry.is_undo else "waiver"
 
 
 def _parts_left(balance: CreditBalance, today: date) -> Iterator[CreditPart]:

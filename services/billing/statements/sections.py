@@ -281,9 +281,11 @@ class _Writer:
         return [Cell(name, self._name(split_credit_id(credit)[0])), Cell("–"), Cell(reason)]
 
     def _outcome(self, part: CreditPart, credit: StatementCredit) -> str:
-        key = "declined" if part.decline_reason else part.outcome.replace("-", "_")
+        key = "declined" if part.decline_reason else (part.settled_as or part.outcome).replace("-", "_")
         if part.amount < 0:
-            key = {"deducted": "taken_back", "settled": "offset"}.get(key, key)
+            key = {"deducted": "taken_back", "credit_note": "taken_back", "offset": "excess_offset"}.get(
+                key, key
+            )
         elif part.outcome == "claimable" and part.claim_until is None:
             key = "claimable_any_time"
         elif part.outcome == "under-review" and credit.awaits_approval:
@@ -291,7 +293,8 @@ class _Writer:
         if key == "open" and credit.subscription in self._statement.ending:
             key = "open_at_end"
         day = self._locale.day(part.claim_until) if part.claim_until else ""
-        text = self._text(f"outcome_{key}", document=part.document, day=day, reason=part.decline_reason)
+        document = part.document or part.credit_note
+        text = self._text(f"outcome_{key}", document=document, day=day, reason=part.decline_reason)
         amount = self._locale.money(format_amount(abs(part.amount)), credit.currency)
         return text if part.amount == credit.total else f"{text}{self._text('colon')}{amount}"
 
