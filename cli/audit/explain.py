@@ -72,10 +72,16 @@ def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool =
 
 
 def _describe_decisions(record: CreditRecordResponse) -> list[str]:
-    """What keeps the customer from getting the calculated amount. Only billing knows that."""
+    """What keeps the customer from getting the calculated amount, and which documents of another billing
+    system have deducted it. Only billing knows that."""
     lines = [f"{record.currency} {record.open} is on hold until staff release it."] if record.held else []
     if record.declined != "0.00":
         lines.insert(0, f"{record.currency} {record.declined} is declined: {record.decline_reason}")
+    for one in (entry for entry in record.entries if entry.document):
+        done = "deducted" if one.amount.startswith("-") else "reversed"
+        document = f"{one.document} of {one.document_date}" if one.document_date else one.document
+        booked = f"booked at {one.booked_at}" + (f" by {one.author}" if one.author else "")
+        lines.append(f"{one.currency} {one.amount.lstrip('-')} was {done} on {document} ({booked}).")
     return lines
 
 

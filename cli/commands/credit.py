@@ -100,6 +100,7 @@ def list_credits(subscription: str | None, as_json: bool, status: str | None = N
 def show_ledger(subscription: str, as_json: bool) -> None:
     """Show every ledger entry of a subscription."""
     rows = BILLING.read_all(LIST_LEDGER_ENTRIES, subscription)
+    optional = {name: attrgetter(name) for name in ("document", "document_date", "author")}
     print_table(
         rows,
         as_json,
@@ -111,6 +112,7 @@ def show_ledger(subscription: str, as_json: bool) -> None:
         currency=lambda one: one.currency,
         invoice=lambda one: one.invoice,
         booked_at=lambda one: one.booked_at,
+        **{name: read for name, read in optional.items() if any(map(read, rows))},
     )
     for credit in () if as_json else BILLING.call(LIST_SUBSCRIPTION_CREDITS, subscription):
         if credit.status == "expired":  # no entry says so, and the entries would add up to more than is owed
@@ -343,7 +345,15 @@ def _preview_decline(credit: str, undo: bool) -> str:
 @required_key_option
 @click.option("--reason", help="How it was paid out, or why it is waived.")
 @click.option("--document", help="The number of another system's invoice or credit note that deducted it.")
-def settle_credit(credit: str, amount: str, key: str, reason: str | None, document: str | None) -> None:
+@click.option("--document-date", type=DATE, help="The date on that document, for the roll-forward.")
+def settle_credit(
+    credit: str,
+    amount: str,
+    key: str,
+    reason: str | None,
+    document: str | None,
+    document_date: str | None = None,
+) -> None:
     """Record that a credit was paid out, or deducted elsewhere.
 
     An amount below zero (write `--` before it) waives what cannot be taken back. With --document it opens the
@@ -351,6 +361,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
     What was written off can be paid out all the same.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
+    body |= {"document_date": document_date} if document_date else {}  # release 0.5.0 refuses the field
     BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body)
     click.echo(f"settled: {amount} of {credit}")
 

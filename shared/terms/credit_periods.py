@@ -4,7 +4,7 @@ at which an outage began or a first response was due."""
 from __future__ import annotations
 
 import re
-from datetime import date
+from datetime import date, timedelta
 from functools import lru_cache
 
 from garant.choices import PeriodLength
@@ -13,6 +13,7 @@ from shared.calendar import CalendarPeriod, local_date, month_of
 from shared.terms.versions import TermsVersions
 
 _PERIOD = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})(?:-(0[1-9]|1[0-2])|-Q([1-4]))?")
+_MAX_DATED_AHEAD = timedelta(days=92)
 
 
 def split_credit_id(credit: str) -> tuple[str, str, str]:
@@ -54,6 +55,12 @@ def credit_day(period: str, zone: str) -> date | None:
         return local_date(parse_instant(period), zone)
     except ValueError:
         return None
+
+
+def limit_document_dates(period: str, zone: str, today: date) -> tuple[date, date]:
+    """The first and the last date that a person may give for a document that settles a credit of `period`.
+    Any other date must be a typing error, such as last year in January."""
+    return credit_day(period, zone) or date.min, today + _MAX_DATED_AHEAD
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:

@@ -12,8 +12,9 @@ from sqlalchemy import update
 from cli.audit.checks.deductions import check_deductions
 from cli.audit.checks.verification import WHAT_TO_DO
 from garant.money import parse_amount
-from garant.time import DAY, HOUR, MINUTE, Instant
+from garant.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from services.billing.api import build_api
+from services.billing.credits.ledger import read_entries
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.tables import credit_transfers
@@ -721,3 +722,26 @@ def test_the_items_follow_declines_and_goodwill(vendor, account, billing):
     assert (vendor.run(35 * DAY), vendor.verify()) == (None, [])
     assert billing.open_amounts("sub_1") == dict.fromkeys((CREDIT, kept, mistaken), "0.00")
     assert "staff-7" not in str(account.stored)
+
+
+@pytest.mark.parametrize(
+    ("effective_at", "day"),
+    [
+        (None, date(2026, 1, 15)),
+        ("2025-12-31T23:30:00.000Z", date(2026, 1, 1)),
+        ("2025-10-01T12:00:00.000Z", date(2025, 10, 1)),
+    ],
+    ids=["when finalized", "in the vendor's zone", "even before the credit"],
+)
+def test_a_deduction_is_booked_with_the_date_on_the_invoice(vendor, account, effective_at, day):
+    vendor.grant("10.00")
+    assert vendor.run() is None
+    account.issue_invoice("ST-1")["effective_at"] = effective_at and parse_instant(effective_at) // 1000
+    assert vendor.retry() is None
+    assert vendor.billing.read(read_entries, "sub_1")[-1].document_date == day
+
+
+def test_a_credit_note_has_the_date_on_which_it_was_made(vendor, account):
+    account.issue_invoice("1", 1_000_000)
+    vendor.stripe.issue_credit_note(line())
+    assert [one.document_date for one in vendor.stripe.find(line())] == [date(2026, 1, 15)]

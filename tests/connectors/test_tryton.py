@@ -21,6 +21,7 @@ from cli.audit.checks.deductions import compare_deductions
 from cli.local.ports import free_port
 from garant.money import Amount
 from garant.time import Instant
+from services.billing.credits.ledger import read_entries
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.tryton.client import TrytonClient, encode_date
 from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
@@ -163,6 +164,7 @@ def test_a_new_draft_gets_its_credit_in_the_next_round(
     assert customer.totals(draft) == amounts("290.00", "23.49")
     customer.post(draft)
     assert run_round() == []
+    assert billing.read(read_entries, "S-1")[-1].document_date == date(2025, 1, 1)
 
 
 def test_an_invoice_that_was_posted_without_the_credit_gets_a_credit_note(

@@ -148,7 +148,8 @@ def read_invoiced():
 
 
 def deduct(python, document, room):
-    program = f"from services.deductions import deduct; deduct('A-1', 'CHF', {document!r}, {room})"
+    arguments = f"'A-1', 'CHF', {document!r}, date(2026, 1, 31), {room}"
+    program = f"from services.deductions import date, deduct; deduct({arguments})"
     run(python, "-c", program)
 
 

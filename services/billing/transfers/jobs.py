@@ -8,7 +8,7 @@ the other system has each credit once.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import timedelta
+from datetime import date, timedelta
 from functools import partial
 from typing import Any, Literal
 
@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, func, insert, select, union_all, update
 
 from garant.client.billing.customers import SWISS
-from garant.errors import InvalidRequest
+from garant.errors import Conflict, InvalidRequest
 from garant.money import Amount, format_amount
 from garant.time import DAY, Instant
 from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
@@ -63,7 +63,7 @@ from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.database.queues import select_due
 from shared.locales.locale import LANGUAGES, Locale
-from shared.terms.credit_periods import credit_day, read_period
+from shared.terms.credit_periods import credit_day, limit_document_dates, read_period
 
 log = structlog.get_logger()
 
@@ -374,7 +374,7 @@ def _transfer_credit(
             and not connector.is_paid_out(line, placed, is_ended=is_ended)
         ):
             return None, "payout" if is_ended else "invoice"
-        _book_document(engine, line, placed.document, amount, clock)
+        _book_document(engine, line, placed.document, placed.document_date, amount, clock)
     elif placed is None and line.amount == 0:
         _close(engine, line.reference, clock())
     elif line.needs_credit_note and (placed is None or not placed.has_invoice):
@@ -458,12 +458,16 @@ def credit_line(engine: Engine, transfer: Row[Any], zone: str, now: Instant) -> 
         decisions=sum(one.is_undo or one.decline_reason is not None for one in entries),
         waiting_since=transfer.changed_at,
         price=None if subscription is None else subscription.price_on(service_date),
+        zone=zone,
+        document_dates=limit_document_dates(period, zone, local_date(now, zone)),
     )
     ends_on = None if subscription is None else subscription.ends_on
     return line, None if ends_on is None else day_start(ends_on, zone)
 
 
-def _book_document(engine: Engine, line: CreditLine, document: str, amount: Amount, clock: Clock) -> None:
+def _book_document(
+    engine: Engine, line: CreditLine, document: str, day: date | None, amount: Amount, clock: Clock
+) -> None:
     """Books what an issued invoice or credit note deducted, whatever was planned meanwhile."""
     if amount < 0:  # to close the transfer would hand the credit over a second time
         raise CreditWaits(
@@ -471,10 +475,11 @@ def _book_document(engine: Engine, line: CreditLine, document: str, amount: Amou
             "correct or void that document"
         )
     if amount > 0:
-        reason = f"deducted by {document}"
-        settle_credit(
-            engine, line.subscription, line.credit, amount, line.reference, reason, clock, document=document
-        )
+        settlement = line.subscription, line.credit, amount, line.reference, f"deducted by {document}"
+        try:
+            settle_credit(engine, *settlement, clock, document=document, document_date=day)
+        except Conflict:  # If staff have booked the document with another date, their date stands.
+            settle_credit(engine, *settlement, clock, document=document)
         log.info(
             "billing.credit.deducted", credit=line.credit, amount=format_amount(amount), document=document
         )

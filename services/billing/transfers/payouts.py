@@ -50,11 +50,13 @@ def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Am
     if placed.amount > highest:
         if by_hand and not line.amount:  # a person has dealt with this document, and recorded that
             return Amount(0)
+        dated = f" --document-date {placed.document_date}" if placed.document_date else ""
         raise CreditWaits(
             f"{placed.document} deducts {line.currency} {format_amount(placed.amount)}, but the credit was "
             f"never worth more than {format_amount(highest)}; void or correct that document, or take the "
             f"difference back there and run `garant credit settle {line.credit} "
-            f"{format_amount(line.amount or highest)} --key '{line.reference}' --document {placed.document}`"
+            f"{format_amount(line.amount or highest)} --key '{line.reference}' --document {placed.document}"
+            f"{dated}`"
         )
     if by_hand and placed.needs_payout:  # that was this document's money, not more on top
         return Amount(min(max(placed.amount - by_hand, 0), line.amount))

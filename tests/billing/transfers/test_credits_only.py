@@ -19,10 +19,12 @@ from garant.events import BillingEvent, CreditApproved
 from garant.events.codec import decode_billing_event
 from garant.money import Amount, format_amount, parse_amount
 from services.billing.api import build_api
+from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_events
 from services.billing.transfers.jobs import plan_transfers
+from shared.calendar import local_date
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
@@ -137,9 +139,10 @@ class DocumentedProgram:
         self.invoice = ""
         (self.source,) = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.S)
 
-    def deduct(self, account: str, reference: str, amount: str, currency: str) -> tuple[str, str]:
+    def deduct(self, account: str, reference: str, amount: str, currency: str) -> tuple[str, str, str]:
         assert (account, currency) == ("A-1", "CHF")
-        return self.lines.setdefault(reference, (self.invoice, amount))
+        document, amount = self.lines.setdefault(reference, (self.invoice, amount))
+        return document, str(local_date(self.billing.clock(), RULES.zone)), amount
 
     def issue_invoice(self, day: date) -> None:
         self.invoice = f"INV-{day}"
@@ -179,8 +182,11 @@ def test_the_program_works_as_it_was_copied(
     copy = tmp_path / "deduct_credits.py"
     copy.write_text(program.source)
     command = [sys.executable, str(copy)]
-    asked = subprocess.run(command, input="INV-1\n", capture_output=True, text=True, check=True).stdout
+    asked = subprocess.run(
+        command, input="INV-1\n2025-12-31\n", capture_output=True, text=True, check=True
+    ).stdout
     assert f"A-1: which invoice deducts CHF 20.00 ({CREDIT}#1)?" in asked
+    assert billing.read(read_entries, "S-1")[-1].document_date == date(2025, 12, 31)
     assert billing.open_amounts() == {CREDIT: "0.00"}
 
 

@@ -5,10 +5,15 @@ import io
 from datetime import date
 
 import pytest
+from sqlalchemy import update
 
 from garant.money import Amount
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.settlements import settle_credit
+from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
 from services.billing.transfers.connectors.csv_file.spreadsheet import parse_cell_amount
+from shared.database import write_transaction
 from tests.billing.helper import CREDIT, credit
 from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 
@@ -143,3 +148,65 @@ def test_a_document_of_any_system_that_charges_a_credit_is_not_taken_for_done(bi
     for _ in range(2):
         assert "R-1 charges 20.00" in transfer(billing, sheet.connector)
     assert len(sheet.rows()) == 1
+
+
+def save_date(sheet, typed, service_date="2025-11-01", other_date=""):
+    own = row().replace("01.11.2025", service_date)
+    sheet.file.write_text(f"{HEADER};Document date\n{own};{typed}\n{row(reference='old#1')};{other_date}\n")
+
+
+def booked_dates(billing):
+    return [one.document_date for one in billing.read(read_entries, "S-1") if one.document]
+
+
+def test_a_new_file_has_a_column_for_the_date(sheet):
+    assert sheet.rows()[0]["document_date"] == ""
+
+
+@pytest.mark.parametrize(
+    "cells",
+    [
+        ("2025-12-03",),
+        ("3.12.25",),
+        ("03-déc-25",),
+        ("03/12/2025", "01/11/2025"),
+        ("12/3/2025", "11/1/2025"),
+        ("03/12/2025", "2025-11-01", "31/10/2025"),
+    ],
+)
+def test_the_documents_date_is_booked_however_it_was_saved(billing, sheet, cells):
+    save_date(sheet, *cells)
+    assert transfer(billing, sheet.connector) is None
+    assert booked_dates(billing) == [date(2025, 12, 3)]
+
+
+@pytest.mark.parametrize(
+    ("cells", "problem"),
+    [
+        (("03/12/2025",), "can mean 2025-03-12 or 2025-12-03"),
+        (("03/12/2025", "11/1/2025", "31/10/2025"), "can mean 2025-03-12 or 2025-12-03"),
+        (("soon",), "is not a date"),
+        (("45994",), "format it as a date"),
+        (("5.1.2025",), "2025-01-05 is not between 2025-11-01 and 2026-04-17"),
+        (("5.1.2027",), "is not between"),
+    ],
+)
+def test_an_unclear_date_waits_for_a_person_who_may_also_delete_it(billing, sheet, cells, problem):
+    save_date(sheet, *cells)
+    reported = transfer(billing, sheet.connector)
+    assert "line 2: in the column document_date" in reported
+    assert problem in reported
+    assert booked_dates(billing) == []
+    save_date(sheet, "")
+    assert transfer(billing, sheet.connector) is None
+    assert booked_dates(billing) == [None]
+
+
+def test_a_document_that_staff_have_booked_with_another_date_does_not_wait_for_good(billing, sheet):
+    settlement = "S-1", CREDIT, Amount(20_00), f"{CREDIT}#1", "-", billing.clock
+    settle_credit(billing.engine, *settlement, document="R-1", document_date=date(2025, 12, 4))
+    with write_transaction(billing.engine) as connection:  # as if billing had not closed the transfer
+        connection.execute(update(credit_transfers).values(next_attempt_at=billing.clock()))
+    save_date(sheet, "2025-12-03")
+    assert transfer(billing, sheet.connector) is None
+    assert booked_dates(billing) == [date(2025, 12, 4)]

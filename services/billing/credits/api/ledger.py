@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import date, timedelta
+from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Query
@@ -25,11 +25,9 @@ from services.billing.transfers.jobs import ask_before_payout
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.requests.billing.credits import ReleaseCredit, SettleCredit, UndoSettlement
-from shared.terms.credit_periods import credit_day
+from shared.terms.credit_periods import limit_document_dates
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageByNumber
-
-_MOST_AHEAD = timedelta(days=92)
 
 
 def ledger_routes(
@@ -80,7 +78,8 @@ def ledger_routes(
         because the credit was lowered after its deduction."""
         if body.document_date:
             periods = (one["period"] for one in balances_of(subscription) if one["credit"] == body.credit)
-            _check_date(body.document_date, credit_day(next(periods, ""), zone), local_date(clock(), zone))
+            limits = limit_document_dates(next(periods, ""), zone, local_date(clock(), zone))
+            _check_date(body.document_date, *limits)
         if connector is not None and body.document is None:
             ask_before_payout(engine, connector, body.credit, body.settlement, zone, clock)
         settle_credit(
@@ -113,9 +112,7 @@ def ledger_routes(
     return routes
 
 
-def _check_date(day: date, arose_on: date | None, today: date) -> None:
-    """Raises InvalidRequest for a document's date that must be a typing error, such as last year in
-    January."""
-    if not (arose_on or date.min) <= day <= today + _MOST_AHEAD:
-        when = "far in the future" if day > today else f"before the credit arose on {arose_on}"
+def _check_date(day: date, first: date, last: date) -> None:
+    if not first <= day <= last:
+        when = "far in the future" if day > last else f"before the credit arose on {first}"
         raise InvalidRequest(f"the document's date {day} is {when}; check that date. Nothing was settled")

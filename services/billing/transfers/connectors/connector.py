@@ -54,16 +54,27 @@ class CreditLine(Struct, frozen=True):
     """Whether there is an amount that no invoice will deduct, because the subscription has ended."""
     call_id: str = ""
     """Set if the system must not take this call for a repeat of an earlier one with the same content."""
+    zone: str = "UTC"
+    """The vendor's time zone, for a system that dates its documents with an instant."""
+    document_dates: tuple[date, date] = (date.min, date.max)
+    """The first and the last plausible date of a document, for a system in which people type that date."""
 
 
-class PlacedCredit(Struct, frozen=True):
+class _Dated(Struct, frozen=True, kw_only=True):
+    """A keyword-only field comes last, so the fields of `PlacedCredit`'s subclasses keep their positions."""
+
+    document_date: date | None = None
+
+
+class PlacedCredit(_Dated, frozen=True):
     """What the other system has under a reference: the `id` of its line or credit note, and how much it
     deducts. `document` is the number of the invoice or credit note once that is issued; before, the line can
     still be changed. `has_invoice` is False where the line waits for an invoice that does not exist yet: once
     the subscription has ended, a credit note takes its place. `is_certain` is False where the system may have
     another amount, so that it is told again. `problem` says what a person must do before the document is
     issued. `needs_payout` is True where the document owes the customer money, rather than lowering what they
-    owe: see `PaysOut`. `issued_at` is when that was issued, where the system says so."""
+    owe: see `PaysOut`. `issued_at` is when that was issued, and `document_date` the date that is printed on
+    the document, where the system says so."""
 
     id: str
     amount: Amount

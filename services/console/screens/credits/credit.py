@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import date
 from functools import partial
 from typing import NamedTuple
 
@@ -36,7 +37,8 @@ from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
-from shared.terms.credit_periods import period_dates
+from shared.terms.credit_periods import limit_document_dates, period_dates
+from shared.user_input.dates import read_date
 from shared.web.refusals import ignore_refusal
 
 _EVIDENCE_WAIT_S = 5.0
@@ -131,6 +133,7 @@ class CreditStep(NamedTuple):
     amount: str = ""
     invoice: str | None = None
     claim: ClaimResponse | None = None
+    document_date: date | None = None
 
 
 def _history(record: CreditRecordResponse) -> list[CreditStep]:
@@ -142,7 +145,8 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
         kind, note = ("credit_note", one.credit_note) if one.credit_note else (name_entry(one), note)
-        lines.append(CreditStep(one.booked_at, kind, one.author, note, one.amount, one.invoice))
+        step = CreditStep(one.booked_at, kind, one.author, note, one.amount, one.invoice)
+        lines.append(step._replace(document_date=one.document_date))
     lines += [
         CreditStep(one.released_at, "released", one.author, one.reason, one.amount) for one in record.releases
     ]
@@ -240,12 +244,24 @@ def settle(request: StaffRequest, credit: str) -> Response:
     amount = form.amount("amount", record.currency)
     reference = read_reason(form, "reference", required="document" not in form.values)
     document = form.line("document", 200, required="document" in form.values and not reference)
+    day = form.read("document_date", read_date, required=False)
+    first, last = limit_document_dates(record.period, request.zone, request.today)
+    if day and reference and not document:
+        form.refuse("document_date", "deduct_date_alone")
+    elif day and not first <= day <= last:
+        form.refuse(
+            "document_date",
+            "deduct_date_range",
+            first=request.locale.day(first),
+            last=request.locale.day(last),
+        )
     sign = "-" if record.open.startswith("-") else ""
     if amount and sign:
         amount = amount.removeprefix("-")  # the page shows it with its sign, the field without
     if not form.errors:
         with form.sending():
             how = {"reason": reference or None, "document": document or None}
+            how |= {"document_date": day.isoformat()} if day else {}  # release 0.5.0 refuses the field
             body = {"settlement": f"console-{form.key}", "credit": credit, "amount": f"{sign}{amount}", **how}
             request.billing.call(SETTLE_CREDIT, record.subscription, body=body)
             request.announce("credits", record.subscription)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
+from datetime import date
 from pathlib import Path
 
 from pydantic_settings import SettingsConfigDict
@@ -25,11 +26,14 @@ from services.billing.transfers.connectors.csv_file.spreadsheet import (
 )
 from shared.security.private_files import write_atomically
 from shared.settings import Settings
+from shared.user_input.dates import find_date_order, read_date
+from shared.user_input.errors import AmbiguousValue
 
 _COLUMNS = (
     *("reference", "account", "subscription", "text", "service_date", "amount", "currency"),
     *("kind", "document"),
 )
+_DATE = "document_date"
 
 _CREDIT_NOTE = "credit note"
 _WITHDRAWN = "withdrawn: do not deduct"
@@ -142,7 +146,7 @@ class CsvConnector:
         parsed = self._parsed
         if parsed is None or parsed[0] != data:
             try:
-                parsed = self._parsed = data, parse_sheet(data, _COLUMNS)
+                parsed = self._parsed = data, parse_sheet(data, _COLUMNS, [_DATE])
             except SheetUnreadable as error:
                 raise SystemUnreachable(f"{self._file} {error}") from error
         return parsed[1]
@@ -163,7 +167,29 @@ def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
     if amount < 0 and document and -amount not in (credit.amount, credit.written):
         raise ValueError(f"write what {document} has deducted without a minus, not {format_amount(amount)}")
     is_note = sheet.cell(row, "kind").casefold() == _CREDIT_NOTE
-    return PlacedCredit(credit.reference, Amount(abs(amount)), document or None, has_invoice=is_note)
+    try:
+        day = _read_date(sheet, row, credit) if document and sheet.cell(row, _DATE) else None
+    except ValueError as error:
+        raise ValueError(f"in the column {_DATE}, {error}. You may also leave that cell empty") from None
+    return PlacedCredit(credit.reference, Amount(abs(amount)), document or None, is_note, document_date=day)
+
+
+def _read_date(sheet: Sheet, row: SheetRow, credit: CreditLine) -> date:
+    """Reads the document's date. Raises ValueError if it is unclear or must be a typing error."""
+    try:
+        day = read_date(sheet.cell(row, _DATE))
+    except AmbiguousValue:
+        # A spreadsheet saves 2026-12-03 as 03/12/2026 or 12/03/2026, whatever was typed. It does the same to
+        # the service date, which we know, so that cell counts as one more example of the order.
+        examples, known = {sheet.cell(one, _DATE) for one in sheet.rows}, credit.service_date
+        saved = [int(number) for number in re.findall(r"\b\d\d?(?=[/-])", sheet.cell(row, "service_date"))]
+        if known.day != known.month and sorted(saved) == sorted([known.day, known.month]):
+            examples.add("31/12/2000" if saved[0] == known.day else "12/31/2000")
+        day = read_date(sheet.cell(row, _DATE), order=find_date_order(examples))
+    first, last = credit.document_dates
+    if not first <= day <= last:
+        raise ValueError(f"{day} is not between {first} and {last}; correct that date")
+    return day
 
 
 def _is_one_line(text: str) -> bool:

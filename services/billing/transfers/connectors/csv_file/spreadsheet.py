@@ -42,7 +42,7 @@ class Sheet(Struct, frozen=True):
 
     def cell(self, row: SheetRow, column: str) -> str:
         """What the row has in one of our columns, without what marks it as text for a spreadsheet."""
-        place = self.columns[column]
+        place = self.columns.get(column, len(row.cells))  # an optional column may be missing
         text = row.cells[place].strip() if place < len(row.cells) else ""
         return text[1:] if text.startswith("'") else from_text_cell(text)
 
@@ -84,8 +84,9 @@ class Sheet(Struct, frozen=True):
         return text.getvalue().removesuffix("\r\n")
 
 
-def parse_sheet(data: bytes, columns: Sequence[str]) -> Sheet:
-    """The table with these `columns` in a file; a new one in an empty file. Raises SheetUnreadable."""
+def parse_sheet(data: bytes, columns: Sequence[str], optional: Sequence[str] = ()) -> Sheet:
+    """The table with these `columns` in a file; a new one in an empty file. Only a new table is sure to have
+    the `optional` columns. Raises SheetUnreadable."""
     encoding = find_encoding(data)
     try:
         text = data.decode(
@@ -95,7 +96,7 @@ def parse_sheet(data: bytes, columns: Sequence[str]) -> Sheet:
         raise SheetUnreadable("is cut off or damaged; save it again as CSV") from None
     bom, text = BOM if text.startswith(BOM) else "", text.removeprefix(BOM)
     if not text.strip():
-        bom, text, encoding = BOM, ";".join(columns) + "\r\n", "utf-8"
+        bom, text, encoding = BOM, ";".join([*columns, *optional]) + "\r\n", "utf-8"
     lines, known = split_lines(text), KnownColumns(dict.fromkeys(columns, ()))
     found = find_header(lines, lambda cells: known.count(cells) == len(columns), len(lines), enough=1)
     if found is None:
@@ -104,6 +105,7 @@ def parse_sheet(data: bytes, columns: Sequence[str]) -> Sheet:
         )
     start, delimiter = found
     header, *rows = split_rows(lines, start, delimiter)
+    known = KnownColumns(dict.fromkeys([*columns, *optional], ()))
     places = {name: column.place for name, column in known.find(header.cells).items()}
     head = bom + "".join(lines[:start]) + header.text
     sheet = Sheet(head, rows, places, len(header.cells), delimiter, encoding)

@@ -70,9 +70,10 @@ class StripeConnector:
         return explain_errors(lambda: self._find(credit))
 
     def _find(self, credit: CreditLine) -> list[PlacedCredit]:
+        local = credit.currency, credit.zone
         try:
-            items = [read_item(one, credit.currency) for one in self._search("items", credit)]
-            notes = [read_credit_note(one, credit.currency) for one in self._search("credit notes", credit)]
+            items = [read_item(one, *local) for one in self._search("items", credit)]
+            notes = [read_credit_note(one, *local) for one in self._search("credit notes", credit)]
         except stripe.InvalidRequestError as error:
             if error.code != "resource_missing" or error.param != "customer":
                 raise

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import date
 from fractions import Fraction
 
 import stripe
@@ -19,6 +20,7 @@ from services.billing.transfers.connectors.stripe.client import NET, Json, metad
 from services.billing.transfers.connectors.stripe.credit_notes import PAY_OUT
 from services.billing.transfers.connectors.stripe.invoices import ISSUED
 from services.billing.transfers.connectors.stripe.taxes import gross_up
+from shared.calendar import local_date
 
 WRITTEN = "garant_written"
 """The key of the metadata with the amount that we gave an item, which shows whether somebody changed it."""
@@ -32,7 +34,7 @@ class Payout(PlacedCredit, frozen=True):
     refunds: tuple[str, ...] = ()
 
 
-def read_item(item: Json, currency: str) -> PlacedCredit | None:
+def read_item(item: Json, currency: str, zone: str = "UTC") -> PlacedCredit | None:
     """An invoice item with its invoice expanded; None where that was voided."""
     metadata, invoice = metadata_of(item), item["invoice"]
     if metadata.get(WRITTEN) == str(item["amount"]):
@@ -47,13 +49,16 @@ def read_item(item: Json, currency: str) -> PlacedCredit | None:
     if invoice["status"] not in ISSUED:
         return None
     number = invoice["number"] or invoice["id"]
+    at = _instant((invoice.get("status_transitions") or {}).get("finalized_at"))
+    day = _read_date(invoice, at, zone)
     if (total := invoice.get("total", 0)) < 0:
-        at = _instant((invoice.get("status_transitions") or {}).get("finalized_at"))
-        return Payout(item["id"], amount, number, needs_payout=True, issued_at=at, to_balance=-total)
-    return PlacedCredit(item["id"], amount, number)
+        return Payout(
+            item["id"], amount, number, needs_payout=True, issued_at=at, document_date=day, to_balance=-total
+        )
+    return PlacedCredit(item["id"], amount, number, document_date=day)
 
 
-def read_credit_note(note: Json, currency: str) -> PlacedCredit | None:
+def read_credit_note(note: Json, currency: str, zone: str = "UTC") -> PlacedCredit | None:
     """A credit note; None where it was voided."""
     if note["status"] != "issued":
         return None
@@ -62,19 +67,27 @@ def read_credit_note(note: Json, currency: str) -> PlacedCredit | None:
     refunds = note.get("refunds") or ()
     paid = sum(one["amount_refunded"] for one in refunds) + (note.get("out_of_band_amount") or 0)
     to_balance = note["post_payment_amount"] - paid if note.get("customer_balance_transaction") else 0
-    if not to_balance and not refunds:
-        return PlacedCredit(note["id"], amount, note["number"])
-    ids = tuple(one["refund"] for one in refunds)
     at = _instant(note.get("created"))
+    day = _read_date(note, at, zone)
+    if not to_balance and not refunds:
+        return PlacedCredit(note["id"], amount, note["number"], document_date=day)
+    ids = tuple(one["refund"] for one in refunds)
     return Payout(
         note["id"],
         amount,
         note["number"],
         needs_payout=True,
         issued_at=at,
+        document_date=day,
         to_balance=to_balance,
         refunds=ids,
     )
+
+
+def _read_date(document: Json, issued_at: Instant | None, zone: str) -> date | None:
+    """The date on an invoice or a credit note. Stripe prints `effective_at`, which a vendor may backdate."""
+    at = _instant(document.get("effective_at")) or issued_at
+    return None if at is None else local_date(at, zone)
 
 
 def _instant(unix_time: int | None) -> Instant | None:

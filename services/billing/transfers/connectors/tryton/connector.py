@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from datetime import date
 from typing import Any
 
 from pydantic import Field, SecretStr
@@ -15,6 +16,7 @@ from services.billing.transfers.connectors.tryton.client import (
     Record,
     TrytonClient,
     decode_amount,
+    decode_date,
     encode_amount,
     encode_date,
     encode_instant,
@@ -71,6 +73,7 @@ class TrytonConnector:
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
         fields = ["quantity", "unit_price", "amount", "origin", "invoice.state", "invoice.number"]
+        fields.append("invoice.invoice_date")
         of_credit = [["note", "=", credit.reference], ["invoice.state", "!=", "cancelled"]]
         return [self._to_placed(line) for line in self._client.search(LINE, of_credit, fields)]
 
@@ -79,8 +82,9 @@ class TrytonConnector:
         # stay open for ever.
         exact = line_amount(line)
         amount = Amount(-int(exact if exact % 1 == 0 else decode_amount(line["amount"])))
-        if line["invoice."]["state"] in _ISSUED:
-            return PlacedCredit(str(line["id"]), amount, line["invoice."]["number"])
+        if (invoice := line["invoice."])["state"] in _ISSUED:
+            day = invoice["invoice_date"] and decode_date(invoice["invoice_date"], date.min)
+            return PlacedCredit(str(line["id"]), amount, invoice["number"], document_date=day)
         if (missed := self._read_missed(line)) is None:
             return PlacedCredit(str(line["id"]), amount)
         problem = (
