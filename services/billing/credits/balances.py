@@ -168,8 +168,8 @@ class CreditBalance(Struct, frozen=True):
     conditions: tuple[_Conditions, ...] = ()
     """The conditions of each revision whose total was not zero, in the order of the revisions."""
     owed: Amount = Amount(0)
-    """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it. Only
-    `read_with_owed` fills it in."""
+    """The unpaid part of a forfeiting credit that does not lapse, because an invoice had room for it or the
+    subscription has a successor. Only `read_with_owed` fills it in."""
     has_claim_hold: bool = False
     """Whether staff have yet to approve the claim. Unlike `awaits_approval`, this outlasts a decline."""
     declined: Amount = Amount(0)

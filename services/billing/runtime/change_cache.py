@@ -13,6 +13,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from sqlalchemy import Connection, bindparam, column, func, select, table, text
 
 from garant.time import HOUR, Instant
+from services.billing.subscriptions.store import list_forfeiting
 from services.billing.tables import (
     MAX_IN_QUERY,
     Among,
@@ -81,6 +82,11 @@ _STATE = (
 )
 """The last row of the log, the nonce of the row `seen`, and a number that changes with the terms."""
 _CHANGED = select(_log.subscription).where(_log.sequence > bindparam("seen")).distinct()
+_known, _sibling = subscriptions.c, subscriptions.alias().c
+_SIBLINGS = select(_sibling.subscription).where(
+    _sibling.account.in_(select(_known.account).where(_known.subscription.in_(_CHANGED)))
+)
+"""All subscriptions of the accounts that have a change after the row `seen`."""
 
 
 class _Kept(NamedTuple):
@@ -125,8 +131,9 @@ class ChangeCache(Generic[T]):
     ) -> T:
         """What `combine` makes of the values of all subscriptions, which it gets in the order of their ids.
         `reading` returns the values of the subscriptions that it is asked for, and may leave some out. A
-        value must depend on the rows of its own subscription alone. `key` is a function, so that it too
-        reads nothing before it is this thread's turn.
+        value must depend on the rows of its own subscription alone, with one exception: what a cancelled
+        subscription forfeits depends on its successor, so it is read again with any other of its account.
+        `key` is a function, so that it too reads nothing before it is this thread's turn.
 
         A superuser can get past the triggers without a trace. So periodic work gives `now`, and then reads
         everything once an hour, while other threads go on with what is kept.
@@ -169,7 +176,8 @@ def _update_values(
     """The values as of `state`; the very object that is `kept` where none differs."""
     if state.sequence == kept.sequence:
         return kept.values
-    changed, new = connection.scalars(_CHANGED, {"seen": kept.sequence}).all(), dict[str, V]()
+    affected = list_forfeiting(connection, _SIBLINGS.params(seen=kept.sequence))
+    changed, new = sorted({*connection.scalars(_CHANGED, {"seen": kept.sequence}), *affected}), dict[str, V]()
     if len(changed) > max(MAX_IN_QUERY, len(kept.values) // 3):
         return reading(None)  # it takes about a third of the time for each subscription
     for start in range(0, len(changed), MAX_IN_QUERY):

@@ -6,7 +6,7 @@ This module reads no clock and no database.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from datetime import date
+from datetime import date, timedelta
 
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
@@ -94,6 +94,32 @@ class Subscription(Struct, frozen=True):
         """Whether the subscription runs on any day of the month that begins on `month`."""
         first = max(month, self.started.starts_on)
         return first < next_month(month) and self.runs_on(first)
+
+    @property
+    def successor_days(self) -> tuple[date, ...]:
+        """The dates on which a successor may start: the last day of service, and the first day without. Both
+        are "the day on which it ends" to a customer."""
+        if self.ends_on is None or self.ends_on == self.started.starts_on:
+            return ()
+        return self.ends_on - timedelta(days=1), self.ends_on
+
+    def is_successor(self, other: Subscription) -> bool:
+        """Whether the customer moves on to `other` instead of leaving.
+
+        `other` must be of the same account, start when this subscription ends, and really run. The two must
+        have a common target at some time, or both have none, as with support alone.
+        """
+        starts_on = other.started.starts_on
+        is_sibling = other.id != self.id and other.started.account == self.started.account
+        if not (is_sibling and starts_on in self.successor_days and other.runs_on(starts_on)):
+            return False
+        own, others = self._all_targets(), other._all_targets()
+        return bool(own & others) or not (own or others)
+
+    def _all_targets(self) -> set[str]:
+        """The targets that the subscription has on any day on which it runs."""
+        days = (self.started.starts_on, *(change.effective_on for change in self.changes))
+        return {target for day in days if self.runs_on(day) for target in self.targets_on(day)}
 
     def terms(self) -> Iterator[Term]:
         """The terms of the subscription, oldest first; endless where it has no end.

@@ -11,7 +11,7 @@ from datetime import date
 from itertools import groupby, islice
 from typing import Any
 
-from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, select
+from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert, or_, select
 
 from garant.errors import Conflict, NotFound
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
@@ -24,7 +24,10 @@ from services.billing.tables import (
     EVENT_OUTBOX,
     IS_NOT_USAGE,
     MAX_IN_QUERY,
+    Among,
+    credit_conditions,
     invoice_starts,
+    is_among,
     ledger_entries,
     quota_warnings,
     subscription_events,
@@ -206,6 +209,30 @@ def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Itera
     """The subscriptions among `ids`, some hundred at a time."""
     for start in range(0, len(ids), MAX_IN_QUERY):
         yield read_subscriptions(connection, ids[start : start + MAX_IN_QUERY])
+
+
+def find_successor(connection: Connection, subscription: Subscription) -> Subscription | None:
+    """The subscription to which the customer moves when `subscription` ends; None if there is none."""
+    if not subscription.successor_days:
+        return None
+    # An account may have thousands of subscriptions, so only those whose events name such a date are read.
+    names_day = or_(*(_event.event.contains(day.isoformat()) for day in subscription.successor_days))
+    query = select(_event.subscription).join(subscriptions).distinct()
+    query = query.where(_known.account == subscription.started.account, names_day, IS_NOT_USAGE)
+    ids = sorted(set(connection.scalars(query)) - {subscription.id})
+    candidates = (one for page in read_subscription_pages(connection, ids) for one in page.values())
+    return next(filter(subscription.is_successor, candidates), None)
+
+
+def list_forfeiting(connection: Connection, among: Among | Select[str] = None) -> list[str]:
+    """The subscriptions that have a forfeiting credit and were ever cancelled, in the order of their ids.
+    `among` restricts the search to some ids, or to those of a query."""
+    c = ledger_entries.c
+    owners = select(c.subscription).join(credit_conditions).where(credit_conditions.c.forfeits)
+    if ids := set(connection.scalars(owners.where(is_among(c.subscription, among)).distinct())):
+        cancelled = select_with_event(SubscriptionCancelled).where(is_among(_event.subscription, among))
+        ids.intersection_update(connection.scalars(cancelled))
+    return sorted(ids)
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:

@@ -1,12 +1,16 @@
-"""Reads which credits a leaving customer is owed although the terms forfeit them (see `add_owed`).
+"""Reads which credits a customer is owed although the terms forfeit them. A customer who leaves is owed what
+an invoice had room for (see `add_owed`), and one who moves on to a successor is owed everything.
 
-The amounts follow from the ledger, the claims and the invoices, so they are neither stored nor restored.
+The amounts follow from the ledger, the claims, the invoices and the account's subscriptions, so they are
+neither stored nor restored.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
+from math import inf
+from sys import maxsize
 
 from sqlalchemy import Connection, func, select
 
@@ -19,7 +23,7 @@ from services.billing.credits.search import read_last_revisions
 from services.billing.credits.write_offs.amounts import InvoiceRoom, add_owed
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.state import Subscription
-from services.billing.subscriptions.store import find_subscription
+from services.billing.subscriptions.store import find_subscription, find_successor
 from services.billing.subscriptions.usage.store import read_usage
 from services.billing.tables import credit_transfers, invoice_lines, invoices, voids
 from shared.calendar import day_start, local_date, month_of, next_month
@@ -50,6 +54,9 @@ def read_with_owed(
     forfeiting = [balance for balance in own if balance.forfeits]
     if subscription.ends_on is None or not any(credit.open or credit.written_off for credit in forfeiting):
         return balances
+    if find_successor(connection, subscription):  # nothing lapses, as if an invoice without limit followed
+        due_at = {credit.credit: 0 for credit in forfeiting}
+        return add_owed(balances, (), due_at, [InvoiceRoom(inf, maxsize)])
     zone = accepted_terms(connection).zone
     rooms = _read_rooms(connection, subscription, zone) | (drafted or {})
     usage = [  # another system invoices a month's usage once the month is over
