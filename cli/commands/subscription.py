@@ -20,6 +20,7 @@ from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
+    CHECK_CANCELLATION,
     CHECK_CHANGE,
     GET_REGION,
     GET_SUBSCRIPTION,
@@ -29,6 +30,7 @@ from garant.client.billing.subscriptions import (
     SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
+    CancellationPreview,
     SubscriptionResponse,
 )
 from shared.terms.plan_names import promises_uptime
@@ -354,18 +356,46 @@ def _print_credits(event: dict[str, Any]) -> None:
 @click.argument("subscription")
 @click.argument("ends_on", type=DATE, metavar="[YYYY-MM-DD]", required=False)
 @click.option("--withdraw", is_flag=True, help="Undo the cancellation: the subscription continues.")
+@click.option("--dry-run", is_flag=True, help="Change nothing; show the credits that would lapse or change.")
 @key_option
-def cancel_subscription(subscription: str, ends_on: str | None, withdraw: bool, key: str | None) -> None:
+def cancel_subscription(
+    subscription: str, ends_on: str | None, withdraw: bool, key: str | None, dry_run: bool = False
+) -> None:
     """End a subscription on a date, or undo its cancellation.
 
-    It ends at 00:00 of that date.
+    It ends at 00:00 of that date. If your terms forfeit unused credit, it stays owed only if another
+    subscription of the account with a common target starts on that date.
     """
     if withdraw == (ends_on is not None):
         raise click.UsageError("Give the date on which it ends, or --withdraw.")
+    if withdraw and dry_run:
+        raise click.UsageError("--dry-run needs the date on which it ends.")
+    body = {"ends_on": ends_on}
     if withdraw:
         _print(BILLING.call(WITHDRAW_CANCELLATION, subscription, key=key))
+    elif dry_run:
+        click.echo(_describe_lapsing(BILLING.call(CHECK_CANCELLATION, subscription, body=body)))
+        ids = {"account": BILLING.call(GET_SUBSCRIPTION, subscription).account, "subscription": subscription}
+        _print_credits({"type": "SubscriptionCancelled", **ids, **body})
     else:
-        _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body={"ends_on": ends_on}, key=key))
+        _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body=body, key=key))
+        with suppress(RequestRefused):  # an older billing has no such route
+            if (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:
+                click.echo(f"warning: {_describe_lapsing(preview)}", err=True)
+
+
+def _describe_lapsing(preview: CancellationPreview) -> str:
+    if preview.successor:
+        return f"No credit lapses, because {preview.successor} takes over."
+    lines = [f"{preview.currency} {preview.total} lapses:" if preview.lapsing else "No booked credit lapses."]
+    lines += [f"  {one.credit}  {one.amount}" for one in preview.lapsing]
+    if preview.forfeits:
+        lines.append("Credit that is granted later, such as for the last billing period, can still lapse.")
+    if preview.forfeits or preview.lapsing:
+        lines.append(
+            "It stays owed if a subscription of the account with a common target starts on that date."
+        )
+    return "\n".join(lines)
 
 
 @app.command("invoice-from")

@@ -26,3 +26,15 @@ def test_a_customer_reads_why_goodwill_was_given_and_taken_back(services, read):
     words = read(f"/credits/{id}")
     assert "Taken back: Wrong customer" in words
     assert not any(word in words for word in ("staff-7", "recalculation"))
+
+
+@pytest.mark.usefixtures("unexplained")
+def test_a_customer_who_moves_on_reads_that_nothing_lapses(services, read):  # noqa: F811
+    billing = services.billing
+    billing.start("S-8", term="month", price="100.00", starts_on="2026-10-01")
+    billing.cancel("2026-11-01", "S-8")
+    billing.start("S-10", starts_on="2026-11-01")
+    billing.book(credit("130.00", subscription="S-8", period="2026-10", rule="none", at_end="forfeited"))
+    words = read("/credits/S-8/uptime/2026-10", "A-1")
+    assert "CHF 130.00 of it doesn" in words
+    assert "forfeited" not in words

@@ -92,6 +92,28 @@ class SubscriptionSummary(Answer):
     ends_on: date | None
 
 
+class LapsingCredit(Answer):
+    credit: str
+    cause: str
+    period: str
+    amount: str = Field(description="The part of the credit that would be written off")
+
+
+class CancellationPreview(Answer):
+    """What would lapse of the credits that are booked so far, if the subscription ended on a date. Credits
+    that are held or can still be claimed count as released and claimed today."""
+
+    forfeits: bool = Field(
+        description="Whether the terms of the last day forfeit credit, so that later credits can lapse too"
+    )
+    successor: str | None = Field(
+        description="The subscription that takes over on that date, so that nothing lapses; null if none does"
+    )
+    currency: str
+    total: str
+    lapsing: list[LapsingCredit]
+
+
 class SubscriptionEventResponse(Answer):
     """An event in the history of a subscription. `author` is the staff id of the person who caused the event,
     or null if a program caused it."""
@@ -212,6 +234,7 @@ START_SUBSCRIPTION = Endpoint("POST", "/subscriptions", SubscriptionResponse)
 CHANGE_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/changes", SubscriptionResponse)
 CHECK_CHANGE = Endpoint("POST", "/subscriptions/{subscription}/changes/check", dict[str, Any])
 CANCEL_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
+CHECK_CANCELLATION = Endpoint("POST", "/subscriptions/{subscription}/cancellation/check", CancellationPreview)
 WITHDRAW_CANCELLATION = Endpoint("DELETE", "/subscriptions/{subscription}/cancellation", SubscriptionResponse)
 SET_INVOICE_FROM = Endpoint("PUT", "/subscriptions/{subscription}/invoice-from", NoneType)
 SET_PRODUCT = Endpoint("PUT", "/subscriptions/{subscription}/product", NoneType)

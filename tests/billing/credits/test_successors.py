@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from garant.events import SubscriptionChanged
 from garant.money import format_amount
-from garant.time import DAY
+from garant.time import DAY, parse_instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
 from services.billing.conditions import find_conditions
@@ -180,3 +180,42 @@ def test_an_earlier_release_s_write_off_is_listed_and_not_reversed(billing, rule
     assert (refunds(), refunds(), write_off(billing), listed()) == ([], [], ["30.00"], ["CHF 30.00"])
     billing.settle(CREDIT, "30.00")
     assert (refunds(), listed()) == ([], [])
+
+
+def preview(http, ends_on):
+    answer = http.post("/subscriptions/S-1/cancellation/check", json={"ends_on": ends_on}).json()
+    return {one["credit"]: one["amount"] for one in answer["lapsing"]}, answer["successor"]
+
+
+@pytest.mark.parametrize("waits_for", [None, "release", "claim"])
+@pytest.mark.parametrize("is_invoiced", [False, True])
+def test_the_preview_says_what_is_written_off_in_the_end(billing, rules, http, waits_for, is_invoiced):  # noqa: F811
+    billing.cancel(None)
+    if is_invoiced:
+        issue_on(billing, "2025-12-01", rules)
+    now, billing.clock.now = billing.clock.now, parse_instant("2025-12-01T05:00:00Z")
+    claim = {"claim": {"until": None}} if waits_for == "claim" else {}
+    billing.book(credit("130.00", **claim, **LOST), LOW if waits_for == "release" else None)
+    billing.book(credit("5.00", period="2025-10"))
+    billing.clock.now = now
+    lapsing = "130.00" if claim else "30.00"  # a claim in January comes too late for December's invoice
+    assert preview(http, "2026-01-01") == ({CREDIT: lapsing}, None)
+    assert preview(http, "2026-04-01") == ({}, None)
+    assert http.get("/subscriptions/S-1").json()["ends_on"] is None
+    billing.cancel("2026-01-01")
+    issue_on(billing, "2025-12-01", rules)
+    if waits_for:
+        getattr(billing, waits_for)()
+    assert write_off(billing) == [lapsing]
+    assert preview(http, "2026-01-01") == ({CREDIT: lapsing}, None)
+    start_successor(billing)
+    assert preview(http, "2026-01-01") == ({}, "S-2")
+
+
+def test_the_preview_leaves_out_what_has_expired_or_will_be_withdrawn(billing, rules, http):  # noqa: F811
+    billing.book(credit("30.00", claim={"until": "2025-12-30"}, **LOST))
+    billing.book(credit("30.00", period="2025-12", **LOST))
+    assert preview(http, "2025-12-01") == ({}, None)
+    assert (
+        http.post("/subscriptions/S-1/cancellation/check", json={"ends_on": "2025-09-30"}).status_code == 422
+    )

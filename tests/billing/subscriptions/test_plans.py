@@ -322,3 +322,17 @@ def test_the_closed_months_of_a_released_database_keep_their_figures(kind, tmp_p
             assert after == [tuple(one) for one in before if one.account == before[0].account]
         finally:
             billing.engine.dispose()
+
+
+def test_a_cancellation_says_what_lapses(topics, billing, serve_billing):
+    billing.start()
+    billing.book(credit("30.00", rule="none", at_end="forfeited"))
+    publish_short_outage(topics, TERMS)
+    for options in ("--dry-run", ""):
+        assert billing.read(read_subscription, "S-1").ends_on is None
+        shown = run(f"subscription cancel S-1 2026-01-01 {options}")
+        assert shown.exit_code == 0
+        assert "CHF 30.00 lapses:\n  S-1/uptime/2025-11  30.00\nIt stays owed if" in shown.output
+    billing.start("S-2", starts_on="2026-01-01")
+    assert "because S-2 takes over" in run("subscription cancel S-1 2026-01-01 --dry-run").output
+    assert run("subscription cancel S-1 --withdraw --dry-run").exit_code == 2

@@ -7,7 +7,7 @@ neither stored nor restored.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from math import inf
 from sys import maxsize
@@ -46,9 +46,11 @@ def read_with_owed(
     subscription: Subscription,
     entries: Sequence[LedgerEntry],
     drafted: dict[date, InvoiceRoom] | None = None,
+    assumed_claims: Mapping[str, date] | None = None,
 ) -> list[CreditBalance]:
     """Returns the balances of the subscription's ledger `entries`, with `owed` filled in. `drafted` has an
-    invoice that is about to be issued, by the first date of its billing period."""
+    invoice that is about to be issued, by the first date of its billing period. A preview gives the dates of
+    claims that are still to be made as `assumed_claims`, by credit."""
     balances = compute_balances(entries)
     own = (balance for balance in balances if (balance.account, balance.currency) == subscription.payer)
     forfeiting = [balance for balance in own if balance.forfeits]
@@ -64,7 +66,7 @@ def read_with_owed(
         for month, amount in read_usage(connection, subscription.id).items()
         if subscription.runs_in(month)
     ]
-    due_at = dict(_read_due_times(connection, forfeiting, subscription.ends_on, zone))
+    due_at = dict(_read_due_times(connection, forfeiting, subscription.ends_on, zone, assumed_claims or {}))
     c = credit_transfers.c
     transfers = select(c.credit, func.coalesce(c.written, c.amount)).order_by(c.number)
     transfers = transfers.where(c.subscription == subscription.id, c.next_attempt_at.is_not(None))
@@ -95,13 +97,17 @@ def _read_rooms(connection: Connection, subscription: Subscription, zone: str) -
 
 
 def _read_due_times(
-    connection: Connection, credits: Sequence[CreditBalance], ends_on: date, zone: str
+    connection: Connection,
+    credits: Sequence[CreditBalance],
+    ends_on: date,
+    zone: str,
+    assumed_claims: Mapping[str, date],
 ) -> Iterator[tuple[str, int]]:
     """Yields each credit's id, and from when (ms) an invoice could have deducted it had the vendor caused no
     delay: the end of its period, outage or late response, plus the days that the customer took to claim."""
     records = read_last_revisions(connection, [credit.credit for credit in credits])
     claims = list_claims(connection, credits[0].subscription)
-    asked_on = {claim.credit: claim.asked_on for claim in claims if claim.accepted}
+    asked_on = {**assumed_claims, **{claim.credit: claim.asked_on for claim in claims if claim.accepted}}
     last_close = next_month(month_of(ends_on - timedelta(days=1)))
     for credit in credits:
         at, figures = int(credit.booked_at), records[credit.credit]["calculation"]

@@ -17,6 +17,7 @@ from garant.client.billing.seller import GET_CURRENCIES
 from garant.client.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
+    CHECK_CANCELLATION,
     CHECK_CHANGE,
     GET_SUBSCRIPTION,
     LIST_SUBSCRIPTION_EVENTS,
@@ -27,6 +28,7 @@ from garant.client.billing.subscriptions import (
     SubscriptionResponse,
 )
 from garant.client.endpoint import Endpoint
+from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
 from services.console.pages.forms import name_choices
@@ -258,12 +260,22 @@ def show_cancellation(request: StaffRequest, subscription: str) -> Response:
 
 @SCREEN.post("/subscriptions/{subscription}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, subscription: str) -> Response:
-    """Ends the subscription at the beginning of a day."""
-    before = request.billing.call(GET_SUBSCRIPTION, subscription)
-    ends_on = _day_after_start(request, "ends_on", before)
-    if not request.form.errors and _record(request, before, CANCEL_SUBSCRIPTION, {"ends_on": ends_on}):
+    """Ends the subscription at the beginning of a day, but asks first if credit would lapse. The button
+    `preview` changes nothing, and shows the credits that would lapse or change."""
+    form, before = request.form, request.billing.call(GET_SUBSCRIPTION, subscription)
+    ends_on, shown = _day_after_start(request, "ends_on", before), dict[str, Any]()
+    if form.errors:
+        return show_cancellation(request, subscription)
+    with suppress(RequestRefused):  # an older billing has no such route
+        shown["lapse"] = request.billing.call(CHECK_CANCELLATION, subscription, body={"ends_on": ends_on})
+    if "preview" in form.values:
+        event = SubscriptionCancelled(before.account, subscription, date.fromisoformat(ends_on))
+        return _render(request, "cancel.html", subscription, **shown, **describe_credits(request, [event]))
+    if (lapse := shown.get("lapse")) and lapse.lapsing:
+        form.ask("ends_on", request.locale.money(lapse.total, lapse.currency), "lapse_question")
+    if not form.errors and _record(request, before, CANCEL_SUBSCRIPTION, {"ends_on": ends_on}):
         return request.redirect(address_of(before.account), request.locale.text("cancelled"))
-    return show_cancellation(request, subscription)
+    return _render(request, "cancel.html", subscription, **shown)
 
 
 @SCREEN.post("/subscriptions/{subscription}/resume", Role.BILLING)
