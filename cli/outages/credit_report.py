@@ -126,7 +126,8 @@ def _row(change: CreditChange) -> tuple[str, ...]:
     elif change.needs_claim:
         notes.append(f"to be claimed by {change.claim_until}" if change.claim_until else "to be claimed")
     notes += ["subscription ended"] if change.has_ended else []
-    notes += ["forfeited, but refunded as far as an invoice had room"] if change.is_written_off else []
+    if change.is_written_off:
+        notes.append("forfeited, but refunded as far as an invoice had room, or in full with a successor")
     if change.highest > max(change.before, change.after):
         notes.append(f"{format_amount(change.highest)} for a moment")
     amounts = format_amount(change.before), format_amount(change.after)
