@@ -164,7 +164,7 @@ def claim_credit(
         hold = "; on hold until `garant credit release`" if row.held else ""
         click.echo(f"claimed: {row.credit} (open: {row.open}{hold})")
         if row.forfeits:
-            click.echo("What no invoice could have deducted is written off once the subscription has ended.")
+            click.echo("What no invoice could have deducted is written off once the customer has left.")
     if not accepted:
         click.echo(f"noted: there is no credit {credit}. If one is granted, this claim counts by its date")
 

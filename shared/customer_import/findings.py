@@ -64,7 +64,7 @@ MESSAGES = {
     ),
     "cannot_change": (
         "the {column} of {subscription} is {current} and cannot change to {wanted}; correct the row, or "
-        "end this subscription and start one with a new ID"
+        "end this subscription and start one with a new ID on the same day"
     ),
     "restored": (
         "{subscription} was restored from Kafka, and may have invoices that billing has lost; set the date "
