@@ -22,7 +22,6 @@ from sqlalchemy import (
     Index,
     Integer,
     MetaData,
-    Select,
     String,
     Table,
     Text,
@@ -56,7 +55,7 @@ Among = Sequence[str] | None
 """The ids of up to MAX_IN_QUERY subscriptions to which a reading is confined; None: it is of all."""
 
 
-def is_among(subscription: ColumnElement[str], among: Among | Select[str]) -> ColumnElement[bool]:
+def is_among(subscription: ColumnElement[str], among: Among) -> ColumnElement[bool]:
     """The condition that the column `subscription` has one of the ids."""
     return true() if among is None else subscription.in_(among)
 

@@ -22,11 +22,13 @@ from garant.client.billing.invoices import (
     VoidedResponse,
     WaivedResponse,
 )
+from garant.client.billing.subscriptions import CancellationPreview
 from garant.errors import InvalidRequest
 from garant.money import parse_amount
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
 from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.cancellation_preview import preview_cancellation
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import InvoiceDraft
@@ -43,6 +45,7 @@ from services.billing.invoices.schedule import (
 )
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
 from services.billing.invoices.undelivered import list_undelivered, resend_document
+from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
 from services.billing.summaries import read_summaries
 from shared.calendar import add_months, local_date, month_of
@@ -56,6 +59,7 @@ from shared.requests.billing.invoices import (
     VoidInvoice,
     WaiveRise,
 )
+from shared.requests.billing.subscriptions import CancelSubscription
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById
 
@@ -279,3 +283,17 @@ def describe_pending(pending: PendingInvoice, draft: InvoiceDraft) -> PendingInv
         },
         from_attributes=True,
     )
+
+
+def cancellation_preview_routes(engine: Engine, zone: str, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["subscriptions"])
+
+    @routes.post("/subscriptions/{subscription}/cancellation/check")
+    def check_cancellation(subscription: AnyId, body: CancelSubscription) -> CancellationPreview:
+        """Checks a cancellation, and shows which credit would lapse with it. Nothing is changed."""
+        with read_transaction(engine) as connection:
+            before = read_subscription(connection, subscription)
+            after = apply_event(before, body.to_event(before.started.account, subscription))
+            return preview_cancellation(connection, after, local_date(clock(), zone))
+
+    return routes

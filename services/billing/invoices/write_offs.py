@@ -12,6 +12,7 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, select
 
+from garant.events import SubscriptionCancelled
 from garant.money import Amount, format_amount
 from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.sums import read_ledgers
@@ -21,8 +22,15 @@ from services.billing.credits.write_offs.owed import read_with_owed
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.unsettled import find_fully_invoiced
 from services.billing.runtime.change_cache import ChangeCache
-from services.billing.subscriptions.store import list_forfeiting, read_subscription_pages
-from services.billing.tables import Among, is_among, ledger_entries, write_offs
+from services.billing.subscriptions.store import read_subscription_pages, select_with_event
+from services.billing.tables import (
+    Among,
+    credit_conditions,
+    is_among,
+    ledger_entries,
+    subscription_events,
+    write_offs,
+)
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
 
@@ -35,8 +43,15 @@ def list_to_write_off(
     connection: Connection, rules: InvoicingRules, today: date, among: Among = None
 ) -> list[str]:
     """Returns the ids of the subscriptions that need a credit written off, or a write-off reversed."""
-    ids = list_forfeiting(connection, among)
-    return sorted({balance.subscription for balance, _ in _plan(connection, ids, rules, today)})
+    c = ledger_entries.c
+    forfeiting = select(credit_conditions.c.entry).where(credit_conditions.c.forfeits)
+    owners = select(c.subscription).where(c.sequence.in_(forfeiting), is_among(c.subscription, among))
+    if ids := set(connection.scalars(owners.distinct())):
+        cancelled = select_with_event(SubscriptionCancelled).where(
+            is_among(subscription_events.c.subscription, among)
+        )
+        ids.intersection_update(connection.scalars(cancelled))
+    return sorted({balance.subscription for balance, _ in _plan(connection, sorted(ids), rules, today)})
 
 
 def write_off_credits(

@@ -12,8 +12,8 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from sqlalchemy import Connection, bindparam, column, func, select, table, text
 
+from garant.events import SubscriptionCancelled
 from garant.time import HOUR, Instant
-from services.billing.subscriptions.store import list_forfeiting
 from services.billing.tables import (
     MAX_IN_QUERY,
     Among,
@@ -176,7 +176,7 @@ def _update_values(
     """The values as of `state`; the very object that is `kept` where none differs."""
     if state.sequence == kept.sequence:
         return kept.values
-    affected = list_forfeiting(connection, _SIBLINGS.params(seen=kept.sequence))
+    affected = _find_predecessors(connection, kept.sequence)
     changed, new = sorted({*connection.scalars(_CHANGED, {"seen": kept.sequence}), *affected}), dict[str, V]()
     if len(changed) > max(MAX_IN_QUERY, len(kept.values) // 3):
         return reading(None)  # it takes about a third of the time for each subscription
@@ -186,3 +186,14 @@ def _update_values(
         return kept.values
     gone = set(changed) - new.keys()
     return {id: value for id, value in kept.values.items() if id not in gone} | new
+
+
+def _find_predecessors(connection: Connection, seen: int) -> set[str]:
+    """The subscriptions whose successor may have changed after the row `seen`, where that matters: they have
+    a forfeiting credit, and were cancelled."""
+    entry, event = ledger_entries.c, subscription_events.c
+    owners = select(entry.subscription).join(credit_conditions).where(credit_conditions.c.forfeits).distinct()
+    if ids := set(connection.scalars(owners.where(entry.subscription.in_(_SIBLINGS)), {"seen": seen})):
+        cancelled = select(event.subscription).where(event.event.contains(SubscriptionCancelled.__name__))
+        ids &= set(connection.scalars(cancelled.where(event.subscription.in_(_SIBLINGS)), {"seen": seen}))
+    return ids

@@ -12,7 +12,6 @@ from msgspec import UNSET, json
 from sqlalchemy import Engine, Row, func, select, union
 
 from garant.client.billing.subscriptions import (
-    CancellationPreview,
     DependentResponse,
     MonthResponse,
     PlanResponse,
@@ -28,7 +27,6 @@ from garant.events import SubscriptionCancelled, SubscriptionEvent
 from garant.events.codec import encode
 from services.billing.customers.parties import InvoicingRules
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.subscriptions.cancellation_preview import preview_cancellation
 from services.billing.subscriptions.closed_months import describe_months, list_months
 from services.billing.subscriptions.currencies import find_default_currencies
 from services.billing.subscriptions.describe import (
@@ -182,14 +180,6 @@ def subscription_routes(
         """Ends a subscription. A later request replaces the end."""
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
-
-    @routes.post("/subscriptions/{subscription}/cancellation/check")
-    def check_cancellation(subscription: AnyId, body: CancelSubscription) -> CancellationPreview:
-        """Checks a cancellation, and shows which credit would lapse with it. Nothing is changed."""
-        with read_transaction(engine) as connection:
-            before = read_subscription(connection, subscription)
-            after = apply_event(before, body.to_event(before.started.account, subscription))
-            return preview_cancellation(connection, after, today())
 
     @routes.delete("/subscriptions/{subscription}/cancellation", response_model_exclude_unset=True)
     def withdraw_cancellation(

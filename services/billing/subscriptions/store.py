@@ -24,10 +24,7 @@ from services.billing.tables import (
     EVENT_OUTBOX,
     IS_NOT_USAGE,
     MAX_IN_QUERY,
-    Among,
-    credit_conditions,
     invoice_starts,
-    is_among,
     ledger_entries,
     quota_warnings,
     subscription_events,
@@ -222,17 +219,6 @@ def find_successor(connection: Connection, subscription: Subscription) -> Subscr
     ids = sorted(set(connection.scalars(query)) - {subscription.id})
     candidates = (one for page in read_subscription_pages(connection, ids) for one in page.values())
     return next(filter(subscription.is_successor, candidates), None)
-
-
-def list_forfeiting(connection: Connection, among: Among | Select[str] = None) -> list[str]:
-    """The subscriptions that have a forfeiting credit and were ever cancelled, in the order of their ids.
-    `among` restricts the search to some ids, or to those of a query."""
-    c = ledger_entries.c
-    owners = select(c.subscription).join(credit_conditions).where(credit_conditions.c.forfeits)
-    if ids := set(connection.scalars(owners.where(is_among(c.subscription, among)).distinct())):
-        cancelled = select_with_event(SubscriptionCancelled).where(is_among(_event.subscription, among))
-        ids.intersection_update(connection.scalars(cancelled))
-    return sorted(ids)
 
 
 def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
