@@ -81,7 +81,10 @@ def _describe_decisions(record: CreditRecordResponse) -> list[str]:
         done = "deducted" if one.amount.startswith("-") else "reversed"
         document = f"{one.document} of {one.document_date}" if one.document_date else one.document
         booked = f"booked at {one.booked_at}" + (f" by {one.author}" if one.author else "")
-        lines.append(f"{one.currency} {one.amount.lstrip('-')} was {done} on {document} ({booked}).")
+        if one.amount == "0.00":
+            lines.append(f"The date of {one.document} is {one.document_date} ({booked}).")
+        else:
+            lines.append(f"{one.currency} {one.amount.lstrip('-')} was {done} on {document} ({booked}).")
     return lines
 
 

@@ -358,7 +358,7 @@ def settle_credit(
 
     An amount below zero (write `--` before it) waives what cannot be taken back. With --document it opens the
     credit again, because the document was voided; of a price rise it says that the document charged it.
-    What was written off can be paid out all the same.
+    What was written off can be paid out all the same. The amount 0 corrects a document's date.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     body |= {"document_date": document_date} if document_date else {}  # release 0.5.0 refuses the field

@@ -72,7 +72,7 @@ class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field
     credit was settled. It is missing where billing has offset two credits, and in events of release 0.1.0.
     `settlement` is the id of the settlement, and is set only if that id differs from `document`. `decision`
     is set if staff undid a settlement. `document_date` is the date on another billing system's document, if
-    billing was told.
+    billing was told. An event with the amount 0 only corrects that date.
     """
 
     account: Id

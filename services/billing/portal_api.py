@@ -198,6 +198,7 @@ def _read_own_credit(
 
 def _read_record(connection: Connection, account: str, credit: str, today: date) -> dict[str, Any]:
     balance, entries = _read_own_credit(connection, account, credit)
+    entries = [one for one in entries if not one.only_dates]
     recorded = list_claims(connection, balance.subscription)
     claim = next((one for one in recorded if one.credit == credit and one.accepted), None)
     shown = _find_own_documents(connection, account, {one.invoice for one in entries if one.invoice})

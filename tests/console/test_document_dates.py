@@ -1,6 +1,7 @@
 """Staff record the date of another system's invoice, in the console and by command. Today is 15 January
 2026."""
 
+import re
 from datetime import UTC, date, datetime
 
 import pytest
@@ -66,7 +67,12 @@ def test_the_console_checks_the_date_in_french_and_fills_in_none(
             expect(page.locator(".history")).to_contain_text("F-7 · en date du 3")
             record(document="F-8")
             expect(page.locator(".history")).to_contain_text("F-8")
-    assert booked(billing) == [(-15_00, date(2025, 12, 3)), (-5_00, None)]
+            page.locator("#document-date summary").click()
+            page.locator("#field-right_date").fill("2025-12-31")
+            assert find_accessibility_problems(page) == []
+            page.locator("#document-date button").click()
+            expect(page.locator(".history li").last).to_contain_text(re.compile("corrigée.*F-8.*31", re.S))
+    assert booked(billing) == [(-15_00, date(2025, 12, 3)), (-5_00, None), (0, date(2025, 12, 31))]
 
 
 def test_a_command_books_a_date_and_corrects_it(billing):
@@ -74,13 +80,13 @@ def test_a_command_books_a_date_and_corrects_it(billing):
     assert "document" not in garant("credit ledger S-1")
     assert "before the credit arose" in refusal(f"{settle} 20 --key A --document-date 3.1.2025")
     garant(f"{settle} 20 --key A --document-date 3.12.2025")
-    garant(f"{settle} --key B -- -20")
-    garant(f"{settle} 20 --key C --document-date 2025-12-31")
+    garant(f"{settle} 0 --key B --document-date 2025-12-31")
+    garant(f"{settle} --key C -- -20")
     wrong, right = date(2025, 12, 3), date(2025, 12, 31)
-    assert booked(billing) == [(-20_00, wrong), (20_00, wrong), (-20_00, right)]
+    assert booked(billing) == [(-20_00, wrong), (0, right), (20_00, None)]
     assert "2025-12-31" in garant("credit ledger S-1")
     explained = _describe_decisions(BILLING.call(GET_CREDIT, CREDIT))
-    assert [line.partition(" (")[0] for line in explained[1:]] == [
-        "CHF 20.00 was reversed on F-7 of 2025-12-03",
-        "CHF 20.00 was deducted on F-7 of 2025-12-31",
+    assert [line.partition(" (")[0] for line in explained[-2:]] == [
+        "The date of F-7 is 2025-12-31",
+        "CHF 20.00 was reversed on F-7",
     ]

@@ -98,7 +98,8 @@ class LedgerEntry(Struct, frozen=True):
     declined_revision: int | None = None
     """The last revision that the credit had when this entry changed how much of it is declined."""
     document_date: date | None = None
-    """The date on the other billing system's `document`, if billing was told."""
+    """The date on the other billing system's `document`, if billing was told. The latest date that is given
+    for a document holds for all of the credit's entries with that document."""
     is_renewed: bool = False
     """Whether the time to claim this revision runs from the decision of staff that made it claimable."""
 
@@ -114,6 +115,11 @@ class LedgerEntry(Struct, frozen=True):
     @property
     def is_offset(self) -> bool:
         return self.purpose == "offset"
+
+    @property
+    def only_dates(self) -> bool:
+        """Whether the entry moves no money, and only corrects the date of its `document`."""
+        return self.document is not None and not self.amount
 
     @property
     def undo_reason(self) -> str | None:

@@ -55,8 +55,8 @@ def settle_credit(
     Without `document`, a positive amount was paid out, and a negative amount is a debt of the customer that
     is waived. `document` is the number of another billing system's invoice or credit note. A positive amount
     was then deducted on that document, and a negative amount reverses such a deduction.
-    `document_date` is the date on that document. It defaults to the date that billing knows already, from the
-    document's batch or from its last settlement of this credit.
+    `document_date` is the date on that document. A batch's credit note has its batch's date by default. The
+    amount 0 only corrects the date of a document that has settled this credit.
 
     A refund for a price reduction is settled like a credit. A price rise is settled like a negative credit,
     and `document` is then the invoice that charged it. A credit that was written off can still be settled.
@@ -89,15 +89,20 @@ def settle_credit(
                 )
             if document_date and earlier.document_date not in (None, document_date):
                 raise Conflict(
-                    f"{key!r} is booked with the date {earlier.document_date}. To change that, settle the "
-                    "same amount and document below zero, and then again with the right date and a new ID"
+                    f"{key!r} is booked with the date {earlier.document_date}. To change that, settle 0.00 "
+                    "with the same document, the right date and a new ID"
                 )
             return False
         fields = dict[str, object](kind="settlement", purpose="payment", settlement_key=key, note=reason)
         if document is not None:
-            dates = [one.document_date for one in ledger if (one.credit, one.document) == (credit, document)]
-            known = dates[-1] if dates else find_credit_note_date(connection, document)
+            its = [one for one in ledger if (one.credit, one.document) == (credit, document)]
+            known = None if its else find_credit_note_date(connection, document)
             fields |= {"document": document, "document_date": document_date or known}
+            if document_date and not amount:
+                if not its:
+                    raise InvalidRequest(f"{document} has settled nothing of {credit}; check its number")
+                record_use(connection, clock(), document, its[0], 0, **fields)
+                return True
         of_document = [
             one for one in ledger if (one.cause, one.credit, one.document) == (PRICE, credit, document)
         ]

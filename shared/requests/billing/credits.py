@@ -47,7 +47,8 @@ class SettleCredit(RequestBody):
     )
     document_date: Day | None = Field(
         default=None,
-        description="The date on that document. The roll-forward compares it with the day of the booking",
+        description="The date on that document, for the roll-forward. With the amount 0, it corrects the "
+        "date of a document that is booked already",
     )
 
     @model_validator(mode="after")

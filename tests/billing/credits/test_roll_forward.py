@@ -5,7 +5,7 @@ from datetime import date
 import pytest
 
 from garant.client.billing.roll_forward import EXTENDED_FIGURES, ROLL_FORWARD_FIGURES
-from garant.errors import Conflict
+from garant.errors import Conflict, InvalidRequest
 from garant.events.restatements import FIRST_RESTATED_INDEX
 from garant.money import format_amount, parse_amount
 from garant.time import DAY, parse_instant
@@ -20,6 +20,7 @@ from tests.billing.credits.test_built_in_terms import answer, miss_november
 from tests.billing.credits.test_write_offs import LOST
 from tests.billing.goodwill import give_goodwill, take_goodwill_back
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
+from tests.billing.restores import Restorable
 
 JANUARY, FEBRUARY, MARCH = (
     (date(2026, month, 1), date(2026, month, days)) for month, days in ((1, 31), (2, 28), (3, 31))
@@ -251,16 +252,32 @@ def test_an_invoice_of_the_31st_that_is_settled_on_the_1st_ties_to_its_own_month
     assert reconciled(billing, FEBRUARY) == {"deducted": "-50.00", "dated_outside": "50.00"}
 
 
-def test_a_mistyped_date_is_corrected_by_a_reversal_and_never_by_a_repeat(billing):
+@pytest.mark.parametrize("typed", ["01-03", None])
+def test_a_date_is_corrected_without_moving_money_and_a_restore_keeps_that(billing, typed):
+    vendor = Restorable(billing.engine, billing.clock)
+    vendor.start()
+    vendor.book(credit("50.00"))
+    go_to(vendor, "03-02")
+    deduct(vendor, "40.00", "K", typed)
+    vendor.book(credit("-30.00", total="20.00", revision=2))
+    vendor.dump()
+    march = figures(vendor, MARCH)
+    assert deduct(vendor, "0.00", "FIX", "02-03")
+    assert not deduct(vendor, "40.00", "K", typed)  # a late repeat leaves the correction alone
+    for _ in range(2):
+        documents = [reconciled(vendor, days).get("documents") for days in (JANUARY, FEBRUARY, MARCH)]
+        assert (documents, figures(vendor, MARCH)) == ([None, "-40.00", None], march)
+        assert rows(vendor, MARCH, "deducted") == [("03-02", "-40.00")]
+        vendor.restore()
+
+
+def test_neither_a_repeat_nor_an_unknown_document_changes_a_date(billing):
     billing.book(credit("50.00"))
-    go_to(billing, "03-02")
+    with pytest.raises(InvalidRequest, match="INV-1 has settled nothing"):
+        deduct(billing, "0.00", "FIX", "01-03")
     deduct(billing, "50.00", "K", "01-03")
-    assert not deduct(billing, "50.00", "K")
     with pytest.raises(Conflict, match="is booked with the date 2026-01-03"):
-        deduct(billing, "50.00", "K", "02-03")
-    deduct(billing, "-50.00", "K-void")
-    deduct(billing, "50.00", "K-again", "02-03")
-    assert [reconciled(billing, days).get("documents") for days in (JANUARY, FEBRUARY)] == [None, "-50.00"]
+        deduct(billing, "50.00", "K", "01-04")
 
 
 @ON_BOTH

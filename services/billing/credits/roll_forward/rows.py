@@ -71,7 +71,7 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
     opening, expired = _split_balance(history, first - _DAY)
     if any(opening.values()):
         yield row("opening", since, sum(opening.values()))
-    yield from (one for one in _list_movements(history) if one.day and first <= one.day <= last)
+    yield from (one for one, _ in _list_movements(history) if one.day and first <= one.day <= last)
     if deadlines := {entry.claim_until for entry in history.entries if entry.claim_until}:
         days = {*history.booked_on, history.claimed_on, *(day + _DAY for day in deadlines if day < last)}
         for day in sorted(day for day in days if first <= day <= last):
@@ -92,7 +92,7 @@ def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iter
     A document whose date is unknown counts on the day of its booking. An offset is on no document, but the
     offsets of one day add up to 0.
     """
-    for row, booked_on in zip(_list_movements(history), history.booked_on, strict=True):
+    for row, booked_on in _list_movements(history):
         if row.figure != "deducted" or row.day is None:
             continue
         is_booked, is_dated = (first <= day <= last for day in (row.day, row.document_date or booked_on))
@@ -104,16 +104,22 @@ def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iter
             yield row._replace(figure="documents")
 
 
-def _list_movements(history: CreditHistory) -> Iterator[RollForwardRow]:
-    """Yields a row for each ledger entry. No row has an earlier day than the one before it."""
-    days = accumulate(history.booked_on, max)
-    for entry, day, figure in zip(history.entries, days, _classify(history.entries), strict=True):
+def _list_movements(history: CreditHistory) -> Iterator[tuple[RollForwardRow, date]]:
+    """Yields a row for each ledger entry, with the day on which the entry was booked. The row's own day is
+    later if a clock was ahead, because no entry counts before the one that precedes it."""
+    entries, days = history.entries, history.booked_on
+    dates = {one.document: one.document_date for one in entries if one.document_date}
+    for entry, booked_on, day, figure in zip(
+        entries, days, accumulate(days, max), _classify(entries), strict=True
+    ):
         # Garant books its own documents when it issues them.
-        dated = day if entry.invoice or entry.credit_note else entry.document_date
-        of_credit = entry.account, entry.subscription, entry.credit, entry.currency
-        yield RollForwardRow(
-            figure, day, *of_credit, entry.amount, _name_document(entry), _name_kind(entry), dated
-        )
+        dated = booked_on if entry.invoice or entry.credit_note else dates.get(entry.document)
+        of_credit = entry.account, entry.subscription, entry.credit, entry.currency, entry.amount
+        if not entry.only_dates:
+            yield (
+                RollForwardRow(figure, day, *of_credit, _name_document(entry), _name_kind(entry), dated),
+                booked_on,
+            )
 
 
 def _split_balance(history: CreditHistory, day: date) -> tuple[dict[RollForwardFigure, int], int]:

@@ -167,7 +167,13 @@ def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     if entry.is_offset:
         return "offset" if is_less else "excess_offset"
     if entry.kind == "settlement" and entry.document:
-        return "deducted_elsewhere" if is_less else "taken_back_elsewhere"
+        return (
+            "deducted_elsewhere"
+            if is_less
+            else "redated"
+            if entry.amount == "0.00"
+            else "taken_back_elsewhere"
+        )
     if entry.kind == "deduction":
         return "deduction" if is_less else "taken_back"
     if entry.decline_reason is not None:
@@ -244,17 +250,9 @@ def settle(request: StaffRequest, credit: str) -> Response:
     amount = form.amount("amount", record.currency)
     reference = read_reason(form, "reference", required="document" not in form.values)
     document = form.line("document", 200, required="document" in form.values and not reference)
-    day = form.read("document_date", read_date, required=False)
-    first, last = limit_document_dates(record.period, request.zone, request.today)
+    day = _read_document_date(request, record, "document_date", required=False)
     if day and reference and not document:
         form.refuse("document_date", "deduct_date_alone")
-    elif day and not first <= day <= last:
-        form.refuse(
-            "document_date",
-            "deduct_date_range",
-            first=request.locale.day(first),
-            last=request.locale.day(last),
-        )
     sign = "-" if record.open.startswith("-") else ""
     if amount and sign:
         amount = amount.removeprefix("-")  # the page shows it with its sign, the field without
@@ -267,6 +265,31 @@ def settle(request: StaffRequest, credit: str) -> Response:
             request.announce("credits", record.subscription)
             return request.redirect(address_of(credit), request.locale.text("settled"))
     return _render(request, record)
+
+
+@SCREEN.post("/{credit:path}/document-date", Role.BILLING)
+def correct_document_date(request: StaffRequest, credit: str) -> Response:
+    """Records the right date of another system's document that has deducted the credit."""
+    form, record = request.form, request.billing.call(GET_CREDIT, credit)
+    body = {"settlement": f"console-{form.key}", "credit": credit, "document": form.line("dated", 200)}
+    day = _read_document_date(request, record, "right_date", required=True)
+    if not form.errors:
+        with form.sending():
+            body |= {"amount": "0.00", "document_date": str(day)}
+            request.billing.call(SETTLE_CREDIT, record.subscription, body=body)
+            return request.redirect(address_of(credit), request.locale.text("settled"))
+    return _render(request, record)
+
+
+def _read_document_date(
+    request: StaffRequest, record: CreditRecordResponse, field: str, *, required: bool
+) -> date | None:
+    day = request.form.read(field, read_date, required=required)
+    first, last = limit_document_dates(record.period, request.zone, request.today)
+    if day and not first <= day <= last:
+        limits = {"first": request.locale.day(first), "last": request.locale.day(last)}
+        request.form.refuse(field, "deduct_date_range", **limits)
+    return day
 
 
 @SCREEN.post("/{credit:path}/undo-settlement", Role.BILLING)
