@@ -107,10 +107,11 @@ def _plan_keeping_old(
 ) -> Iterator[WriteOff]:
     """Like `plan_write_offs`, but an earlier release's write-off is not reversed for being owed. That would
     send a credit note to a customer who left long ago, and whom the vendor may have paid in another way."""
-    old = Counter[str]()
-    for entry in (one for one in entries if one.decline_reason is None):
-        if entry.kind == "write-off" and (entry.purpose == "earlier-forfeit" or entry.amount > 0):
-            old[entry.credit] = max(old[entry.credit] - entry.amount, 0)
+    old, total = Counter[str](), Counter[str]()
+    for entry in (one for one in entries if one.kind == "write-off" and one.decline_reason is None):
+        total[entry.credit] -= entry.amount
+        old[entry.credit] -= entry.amount if entry.purpose == "earlier-forfeit" else 0
+        old[entry.credit] = min(old[entry.credit], total[entry.credit])  # newer write-offs are reversed first
     changes, if_nothing_owed = (
         Counter({balance.credit: amount for balance, amount in plan_write_offs(credits, is_over=is_over)})
         for credits in (balances, [replace(balance, owed=Amount(0)) for balance in balances])

@@ -182,6 +182,18 @@ def test_an_earlier_release_s_write_off_is_listed_and_not_reversed(billing, rule
     assert (refunds(), listed()) == ([], [])
 
 
+def test_only_the_new_part_of_a_write_off_is_paid_however_many_rounds_follow(billing, rules, refunds):  # noqa: F811
+    billing.book(credit("130.00", **LOST))
+    issue_on(billing, "2025-12-01", rules)
+    write_off_as_release_0_4(billing, 30_00)
+    billing.book(credit("20.00", total="150.00", revision=2, **LOST))
+    assert (refunds(), write_off(billing)) == ([], ["30.00", "20.00"])
+    start_successor(billing)
+    for _ in range(4):
+        refunds()
+    assert write_off(billing) == ["30.00", "20.00", "-20.00"]
+
+
 def preview(http, ends_on):
     answer = http.post("/subscriptions/S-1/cancellation/check", json={"ends_on": ends_on}).json()
     return {one["credit"]: one["amount"] for one in answer["lapsing"]}, answer["successor"]
