@@ -7,14 +7,17 @@ applies it unless the customer has had a chance to claim the credit before.
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Iterator
 from datetime import date
+
+import structlog
 
 from garant import events
 from garant.events import Credit, EmittedEvent, Event, JournalPosition
-from garant.events.codec import Undecodable, decode_entry, decode_event
+from garant.events.codec import decode_entry, decode_event
 from garant.terms import Claim
 from garant.time import parse_instant
+from services.sla.projections.engine.history import History
 from services.sla.projections.engine.sla_projection import SlaProjection
 from services.sla.projections.measures.availability import SubscriptionView
 from services.sla.projections.measures.credit_keys import granted_like, outage_key, response_key, uptime_key
@@ -22,6 +25,8 @@ from services.sla.projections.measures.subscriptions import all_targets
 from services.sla.projections.promises.uptime import closes_at
 from shared.calendar import add_months, day_start, local_date
 from shared.terms.credit_periods import period_dates, read_period
+
+log = structlog.get_logger()
 
 _DECISIONS = (
     events.DowntimeCorrected,
@@ -38,12 +43,24 @@ def apply_entry(
     claims by the positions of their credits."""
     history = projection.history
     held, previous_at = history.held, history.recorded_at
-    emitted, renewed = projection.apply(offset, data), dict[JournalPosition, date]()
+    emitted = projection.apply(offset, data)
     if not (grants := [one for one, _ in emitted if isinstance(one, Credit) and _is_claimable_grant(one)]):
-        return emitted, renewed
-    applied: list[Event] = list(held.corrections.values()) if held and not history.held else []
-    with suppress(Undecodable):  # the event was rejected, and only the time has passed
-        applied.append(decode_event(decode_entry(data).event))
+        return emitted, {}
+    try:
+        applied: list[Event] = list(held.corrections.values()) if held and not history.held else []
+        if not any(isinstance(one, events.EventRejected) for one, _ in emitted):
+            applied.append(decode_event(decode_entry(data).event))
+        return emitted, dict(_renew(history, grants, applied, previous_at))
+    except Exception:  # every replay would fail here again, and stop all credits of the partition
+        log.exception("sla.deadline.not-renewed", offset=offset)
+        return emitted, {}
+
+
+def _renew(
+    history: History, grants: list[Credit], applied: list[Event], previous_at: int
+) -> Iterator[tuple[JournalPosition, date]]:
+    """Yields the position and the new last day of each of the `grants` that gets one. `applied` has the
+    events that took effect with them."""
     decided = {one.target for one in applied if isinstance(one, _DECISIONS)}
     imported = {one.target for one in applied if isinstance(one, events.DowntimeCorrected) and one.imported}
     for credit in grants:
@@ -54,19 +71,20 @@ def apply_entry(
         else:
             until = renew_at_close(view, credit, previous_at, history.recorded_at)
         if until is not None:
-            renewed[credit.journal] = until
-    return emitted, renewed
+            yield credit.journal, until
 
 
 def _is_claimable_grant(credit: Credit) -> bool:
-    return credit.amount == credit.total > 0 and "claim" in credit.calculation
+    """Whether the revision raises a credit from zero, and has a last day for a claim."""
+    return credit.amount == credit.total > 0 and bool(credit.calculation.get("claim", {}).get("until"))
 
 
 def renew_at_close(view: SubscriptionView, credit: Credit, previous_at: int, now: int) -> date | None:
-    """Returns the new last day for the credit of a period that closes between `previous_at` and `now` (ms).
+    """Returns a new last day for a claim if the credit's period has just closed, and otherwise None.
 
-    Under `from: outage`, the time to claim runs while the period is still open. If staff made downtime count
-    after that time had begun, it runs anew from the close, because the customer is only told then.
+    This matters only under `from: outage`, where the time to claim begins before the period closes. If staff
+    added downtime or withdrew an exclusion late in that time, the customer gets the full time from the close.
+    `previous_at` and `now` are the times (ms) of the previous journal entry and of this one.
     """
     claim, dates = _find_claim(view, credit), period_dates(credit.period)
     if not (claim and dates and claim.runs_from == "outage" and _is_claimable_grant(credit)):

@@ -9,17 +9,19 @@ from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
+from structlog.testing import capture_logs
 
 from cli.outages.credit_report import print_credits
-from garant.events import Credit, ImportBatch
+from garant.events import ClockAdvanced, Credit, ImportBatch
 from garant.events.codec import encode, encode_entry
-from garant.terms import BUILT_IN, Claim, CreditTerms, LateCredit
+from garant.terms import BUILT_IN, Claim, CreditTerms, LateCredit, Plan
 from garant.time import DAY
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import book_credit, read_entries
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
+from services.sla.runtime import renewed_deadlines
 from services.sla.runtime.renewed_deadlines import apply_entry
 from shared.kafka.blocking_reader import Record, read_topic
 from shared.kafka.cloudevents import CLAIM_UNTIL
@@ -202,3 +204,38 @@ def test_a_late_response_gets_no_new_time(billing):
     vendor = Vendor(billing, terms=replace(TERMS, support=support))
     vendor.record(LATE, opened("2026-12-02 10:00", ticket="uptime/2026"), answered(LATE, "uptime/2026"))
     assert [one.headers for one in vendor.billing.records] == [{}] * len(vendor.billing.records) != []
+
+
+FROM_OUTAGE = CreditTerms(claim=Claim(5, None, "outage"))
+
+
+def test_a_rejected_withdrawal_gives_no_new_time(billing):
+    outage = "2026-11-10 00:00", "2026-11-10 05:00"
+    vendor = Vendor(billing, outage, terms=promise(credits=FROM_OUTAGE), close=False)
+    vendor.record("2026-12-01 06:00", withdrawn("2026-12-01 06:00", id="unknown"))
+    assert vendor.last_days() == ["2026-11-15"]
+
+
+def close_with(event, terms):
+    """Applies `event` as the entry that closes a November with corrected downtime."""
+    story = subscribed(terms)
+    story.observe("2026-11-01 00:00", "2026-12-01 00:00")
+    story.record(corrected("2026-11-10 00:00", "2026-11-10 09:00", "down", "2026-11-20 00:00"))
+    entry = encode_entry(instant("2026-12-01 06:00"), encode(event))
+    with capture_logs() as logs:
+        emitted, renewed = apply_entry(story.projection, len(story.entries), entry)
+    return any(isinstance(one, Credit) for one, _ in emitted), renewed, [one["event"] for one in logs]
+
+
+def test_a_credit_without_a_deadline_needs_no_new_one():
+    terms = promise(credits=CreditTerms(claim=Claim(None)), plans={"b": Plan(credits=FROM_OUTAGE)})
+    assert close_with(changed("2026-11-01", plan="b"), terms) == (True, {}, [])
+
+
+def test_a_failure_to_renew_a_deadline_stops_no_credit(monkeypatch):
+    monkeypatch.setattr(renewed_deadlines, "_find_claim", None)
+    assert close_with(ClockAdvanced(), promise(credits=FROM_OUTAGE)) == (
+        True,
+        {},
+        ["sla.deadline.not-renewed"],
+    )

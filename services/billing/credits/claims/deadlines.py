@@ -82,8 +82,8 @@ def keep_deadline(
 
 
 def _had_chance(new: Credit, earlier: BookedRevision, booked: Deadlines) -> bool:
-    """Whether the revision `earlier` was in force at the end of its last day for a claim, or stayed in force
-    until the journal entry that grants `new`. Otherwise its time was cut short by another revision."""
+    """Whether the customer had the full time to claim the revision `earlier`. They did not if another
+    revision replaced it by its last day. A replacement that arrives together with `new` does not count."""
     following = earlier.credit.credit, earlier.credit.revision + 1
     return earlier.until is not None and not any(
         (one.credit.credit, one.credit.revision) == following
