@@ -2,6 +2,7 @@
 
 import pytest
 
+from garant.terms import Claim, CreditTerms, Tiers
 from garant.time import DAY, HOUR, MINUTE
 from services.billing import metrics
 from services.billing.statements.emails import credits
@@ -13,7 +14,9 @@ from tests.billing.goodwill import give_goodwill
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.statements.test_customer_emails import attached, words
 from tests.billing.statements.test_customer_emails import post as post
+from tests.sla.other_terms import promise, publish, uptime
 from tests.sla.story import corrected, started
+from tests.stored_terms import store_terms
 
 DECEMBER = {"period": "2026-12"}
 
@@ -122,3 +125,22 @@ async def test_goodwill_does_not_wait(post, billing, january):
     give_goodwill(billing)
     text = await post.text()
     assert ("20.00" in text, "75.00" in text) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("price", "terms"),
+    [("100.00", promise(credits=CreditTerms(claim=Claim(7)))), ("0.00", promise(uptime(credit=Tiers(()))))],
+    ids=["only it asks for the claim", "the terms pay nothing"],
+)
+async def test_a_statement_does_not_wait_in_vain(post, billing, price, terms):
+    services = post.services
+    services.subscribe(started("S-2", "B-1", price=price))
+    store_terms(billing.engine, terms, "t")
+    services.story.record(publish(terms))
+    post.switch(statements=True)
+    post.close_november()
+    enter(billing, "2026-11", "100", "S-2")
+    await post.send(120)
+    services.story.observe("2026-12-02 00:00", "2027-01-01 00:00", ("2026-12-20 00:00", "2026-12-20 09:00"))
+    services.pass_time("2027-01-01 07:00")
+    assert "C-2" in await post.send()

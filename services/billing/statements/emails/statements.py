@@ -19,6 +19,8 @@ from garant.client.support.contacts import LIST_CONTACTS
 from garant.client.support.notifications import QUEUE_STATEMENT_CORRECTION, QUEUE_STATEMENT_EMAIL
 from garant.errors import Unavailable
 from garant.time import DAY, HOUR, MINUTE, Instant
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.ledger import read_entries
 from services.billing.credits.quiet_period import find_quiet_periods
 from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
@@ -134,6 +136,8 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
         ids = [one.id for one in known.subscriptions]
         quiet = find_quiet_periods(connection, ids, quiet_minutes, now)
         awaited = find_awaited_usage(connection, ids, now)
+        if awaited and _asks_for_claim(connection, ids, local_date(now, known.versions.zone)):
+            awaited = {}
     due_at = max(row.due_at, known.closes_at(row.month))
     if not is_wanted or now > due_at + _GIVE_UP_MS:
         if is_wanted:
@@ -155,6 +159,16 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
             unchanged.values(due_at=due_at, next_attempt_at=next_attempt_at)
         ).rowcount
     return row.account, row.month, is_ready and bool(is_ours)
+
+
+def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool:
+    """Whether only the statement tells the customer of a credit that they must claim, because credit emails
+    are off."""
+    if find_switched_on(connection, "credits") is not None:
+        return False
+    return any(
+        one.status_on(today) == "claimable" for one in compute_balances(read_entries(connection, *ids))
+    )
 
 
 def _was_customer(connection: Connection, known: AccountMonths, month: date) -> bool:

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from sqlalchemy import CompoundSelect, Connection, Row, func, select, union
 
 from garant.client.billing.usage import UsageMonth
+from garant.terms import Tiers
 from garant.time import DAY, HOUR, MINUTE
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import ENDS_LONGER_PERIOD, read_longer_period
@@ -134,9 +135,9 @@ def _find_earning_periods(
     so at a price of 0 a month also counts if its downtime would suffice for an outage's credit."""
     month = CalendarPeriod(closed.month, "month")
     period, figures = read_longer_period(closed) or (month, closed)
-    if figures.met is False:
+    terms = terms_on(subscription, closed.month, versions).terms
+    pays_nothing = terms.uptime and terms.uptime.credit == Tiers(())
+    if figures.met is False and not pays_nothing:
         yield period
-    if _is_free(subscription, closed.month):
-        outage = terms_on(subscription, closed.month, versions).terms.outage
-        if outage and closed.down_ms > outage.longer_than_ms:
-            yield month
+    if terms.outage and closed.down_ms > terms.outage.longer_than_ms and _is_free(subscription, closed.month):
+        yield month
