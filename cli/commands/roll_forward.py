@@ -46,6 +46,7 @@ def _name(key: str | None) -> str | None:
     metavar="FIGURE",
     help="List the rows of a figure, such as paid_out, or of all.",
 )
+@click.option("--extended", is_flag=True, help="With --rows all, add owed, overpaid and the reconciliation.")
 @json_option
 @click.option("--csv", "as_csv", is_flag=True, help="Print CSV for a spreadsheet instead of a table.")
 @click.option(
@@ -61,6 +62,7 @@ def show_roll_forward(
     as_json: bool,
     as_csv: bool,
     csv_format: str | None,
+    extended: bool = False,
 ) -> None:
     """Show opening balance, movements and closing balance.
 
@@ -76,7 +78,7 @@ def show_roll_forward(
     if month:
         first = f"{month}-01"
         last = str((date.fromisoformat(first) + timedelta(days=31)).replace(day=1) - timedelta(days=1))
-    query: dict[str, Any] = {"from": first, "to": last, "figure": figure, "extended": True}
+    query: dict[str, Any] = {"from": first, "to": last, "figure": figure, "extended": extended}
     report = BILLING.call(GET_ROLL_FORWARD, **query)
     if as_json:
         print_json(dict(report))

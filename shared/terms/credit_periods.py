@@ -14,6 +14,8 @@ from shared.terms.versions import TermsVersions
 
 _PERIOD = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})(?:-(0[1-9]|1[0-2])|-Q([1-4]))?")
 _MAX_DATED_AHEAD = timedelta(days=92)
+_MAX_DATED_BACK = timedelta(days=31)
+"""An invoice that is written in January and dated 31 December can deduct January's goodwill."""
 
 
 def split_credit_id(credit: str) -> tuple[str, str, str]:
@@ -60,7 +62,8 @@ def credit_day(period: str, zone: str) -> date | None:
 def limit_document_dates(period: str, zone: str, today: date) -> tuple[date, date]:
     """The first and the last date that a person may give for a document that settles a credit of `period`.
     Any other date must be a typing error, such as last year in January."""
-    return credit_day(period, zone) or date.min, today + _MAX_DATED_AHEAD
+    arose_on = credit_day(period, zone)
+    return arose_on - _MAX_DATED_BACK if arose_on else date.min, today + _MAX_DATED_AHEAD
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:

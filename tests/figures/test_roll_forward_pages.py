@@ -107,7 +107,7 @@ def test_each_figure_opens_its_rows_and_the_download_is_that_of_the_command(it):
         False,
     )
     download = it.console.get(f"{PAGE}?figure=all&csv_format=decimal-comma").content
-    assert download == run("--rows", "all", "--csv-format", "decimal-comma").stdout_bytes
+    assert download == run("--rows", "all", "--extended", "--csv-format", "decimal-comma").stdout_bytes
     assert [(row["figure"], row["name"], row["amount"]) for row in rows_of(download, ";")] == [
         (figure, f"'{NAME}", amount)
         for figure, amount in (
@@ -230,7 +230,7 @@ def test_the_reconciliation_has_its_rows_on_the_page_and_in_the_files(it):
 
 
 def test_a_program_of_release_0_5_meets_no_new_figure_among_all_rows(it):
-    assert {row["figure"] for row in BILLING.get("/roll-forward", figure="all")["rows"]} == {
+    assert {row["figure"] for row in json.loads(run("--json", "--rows", "all").stdout)["rows"]} == {
         "granted",
         "paid_out",
         "closing",

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from datetime import date
 from itertools import accumulate
+from uuid import uuid4
 
 from sqlalchemy import Connection, Engine, select, update
 
@@ -72,6 +73,9 @@ def settle_credit(
         c, ledger = ledger_entries.c, read_entries(connection, subscription)
         if key.startswith(UNDONE) or any(one.settlement_key == UNDONE + key for one in ledger):
             raise Conflict(f"{key!r} names a settlement that was undone; choose a new ID")
+        its = [one for one in ledger if document and (one.credit, one.document) == (credit, document)]
+        fields = dict[str, object](kind="settlement", purpose="payment", settlement_key=key, note=reason)
+        fields |= {"document": document, "document_date": document_date}
         earlier = connection.execute(
             select(*c["credit", "amount", "document", "document_date"]).filter_by(
                 subscription=subscription, settlement_key=key
@@ -92,20 +96,18 @@ def settle_credit(
                     f"{key!r} is booked with the date {earlier.document_date}. To change that, settle 0.00 "
                     "with the same document, the right date and a new ID"
                 )
-            return False
-        fields = dict[str, object](kind="settlement", purpose="payment", settlement_key=key, note=reason)
-        if document is not None:
-            its = [one for one in ledger if (one.credit, one.document) == (credit, document)]
-            known = None if its else find_credit_note_date(connection, document)
-            fields |= {"document": document, "document_date": document_date or known}
-            if document_date and not amount:
-                if not its:
-                    raise InvalidRequest(f"{document} has settled nothing of {credit}; check its number")
+            if document and document_date and its and not any(one.document_date for one in its):
+                fields["settlement_key"] = f"dated/{uuid4()}"  # the repeat brings the date that was missing
                 record_use(connection, clock(), document, its[0], 0, **fields)
-                return True
-        of_document = [
-            one for one in ledger if (one.cause, one.credit, one.document) == (PRICE, credit, document)
-        ]
+            return False
+        if document and document_date and not amount:
+            if not its:
+                raise InvalidRequest(f"{document} has settled nothing of {credit}; check its number")
+            record_use(connection, clock(), document, its[0], 0, **fields)
+            return True
+        if document and not (document_date or its):
+            fields["document_date"] = find_credit_note_date(connection, document)
+        of_document = [one for one in its if one.cause == PRICE]
         if document is not None and amount and amount == sum(one.amount for one in of_document):
             # The document was voided. What it settled is open again, even if nothing is open now.
             record_use(connection, clock(), document, of_document[0], -amount, **fields)

@@ -126,10 +126,13 @@ def test_an_older_instance_that_still_books_gets_the_fields_too(billing):
             ("write-off/decline/a/12", "No"),
         ):
             connection.execute(old.values(amount=-1, booked_at=0, settlement_key=key, note=note))
+        charged = {"cause": "price", "settlement_key": "P-1", "note": "credit note 77"}
+        connection.execute(old.values(amount=1, booked_at=0, **charged))
         assert connection.execute(select(*ledger_entries.c[FIELDS[:3]]).order_by("sequence")).all()[1:] == [
             ("offset", None, None),
             ("credit-note", "7", None),
             ("decline", None, 12),
+            ("credit-note", "77", None),
         ]
 
 

@@ -298,7 +298,7 @@ def test_a_batch_counts_on_its_date_until_its_credit_notes_are_deleted(billing):
 @pytest.mark.parametrize(
     ("fields", "problem"),
     [
-        ({"document": "INV-1", "document_date": "2025-01-14"}, "before the credit arose on 2025-11-01"),
+        ({"document": "INV-1", "document_date": "2025-01-14"}, "long before the credit arose"),
         ({"document": "INV-1", "document_date": "2026-12-31"}, "far in the future"),
         ({"reason": "Paid", "document_date": "2026-01-14"}, "give the number of the document"),
     ],
@@ -309,5 +309,15 @@ def test_the_api_refuses_a_date_that_cannot_be_right(billing, http, fields, prob
     path, body = "/subscriptions/S-1", {"settlement": "K", "credit": CREDIT, "amount": "50.00"}
     answer = http.post(f"{path}/settlements", json=body | fields)
     assert (answer.status_code, problem in answer.text) == (422, True)
-    http.post(f"{path}/settlements", json=body | {"document": "INV-1", "document_date": "2025-12-31"})
-    assert [one["document_date"] for one in http.get(f"{path}/ledger").json()] == [None, "2025-12-31"]
+    http.post(f"{path}/settlements", json=body | {"document": "INV-1", "document_date": "2025-10-31"})
+    assert [one["document_date"] for one in http.get(f"{path}/ledger").json()] == [None, "2025-10-31"]
+
+
+def test_a_repeat_adds_the_date_that_was_missing(billing):
+    billing.book(credit("50.00"))
+    go_to(billing, "02-01")
+    assert [deduct(billing, "50.00", "K", day) for day in (None, "01-31", "01-31")] == [True, False, False]
+    assert (reconciled(billing, JANUARY)["documents"], len(billing.read(read_entries, "S-1"))) == (
+        "-50.00",
+        3,
+    )

@@ -187,7 +187,7 @@ def test_the_documents_date_is_booked_however_it_was_saved(billing, sheet, cells
         (("03/12/2025", "11/1/2025", "31/10/2025"), "can mean 2025-03-12 or 2025-12-03"),
         (("soon",), "is not a date"),
         (("45994",), "format it as a date"),
-        (("5.1.2025",), "2025-01-05 is not between 2025-11-01 and 2026-04-17"),
+        (("5.1.2025",), "2025-01-05 is not between 2025-10-01 and 2026-04-17"),
         (("5.1.2027",), "is not between"),
     ],
 )

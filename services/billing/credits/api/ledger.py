@@ -114,5 +114,5 @@ def ledger_routes(
 
 def _check_date(day: date, first: date, last: date) -> None:
     if not first <= day <= last:
-        when = "far in the future" if day > last else f"before the credit arose on {first}"
+        when = "far in the future" if day > last else "long before the credit arose"
         raise InvalidRequest(f"the document's date {day} is {when}; check that date. Nothing was settled")

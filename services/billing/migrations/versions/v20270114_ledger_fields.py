@@ -13,9 +13,10 @@ _IS_WRITE_OFF = "substr({row}settlement_key, 1, 10) = 'write-off/'"
 _IS_DECLINE = "substr({row}settlement_key, 1, 18) = 'write-off/decline/'"
 _IS_CREDIT_NOTE = (
     "substr({row}note, 1, 12) = 'credit note ' AND length({row}note) > 12"
-    " AND (substr({row}settlement_key, 1, 9) = 'restored/'"
+    " AND ({row}cause = 'price' OR substr({row}settlement_key, 1, 9) = 'restored/'"
     " OR substr({row}settlement_key, 1, length({row}note) - 11) = substr({row}note, 13) || '/')"
 )
+"""For a price change, earlier releases went by the note alone."""
 _PURPOSE = f"""CASE
     WHEN {_IS_DECLINE} THEN 'decline'
     WHEN {{row}}note = 'offset against other credits of the subscription' THEN 'offset'
