@@ -27,6 +27,7 @@ _WORDS = {
     "booked_outside": "dated inside, booked outside",
     "open_batches": "in open batches",
     "documents": "on documents of the range",
+    "closing_by_documents": "closing balance by documents",
     "paid_before": "paid before Garant",
 }
 
@@ -104,9 +105,8 @@ def show_roll_forward(
     if report.missing_usage:
         click.echo("warning: credits may be too low without usage fees; see `garant usage missing`", err=True)
     if report.undated:
-        click.echo(
-            f"note: deductions without a date count on the day of their booking: {report.undated}", err=True
-        )
+        where = "booked in this range or the month after it"
+        click.echo(f"note: deductions without a date, {where}: {report.undated}", err=True)
     if report.is_provisional:
         click.echo("warning: the range is not over, so its figures are provisional", err=True)
     for day, until in ((restore.day, restore.intact_until) for restore in report.restores):

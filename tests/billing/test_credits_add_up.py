@@ -107,6 +107,11 @@ class History:
             dated = -sum(amount for day, amount in documents if first <= day <= last)
             explained = figures["deducted"] + sum(figures[name] for name in DIFFERENCES)
             assert (figures["documents"], explained) == (dated, dated)
+            ever, until_last = (
+                self.figures(start, last),
+                sum(amount for day, amount in documents if day <= last),
+            )
+            assert figures["closing_by_documents"] == figures["closing"] - ever["deducted"] - until_last
 
     def close_day(self):
         """Lets the day end, and compares its closing balance with the credits as they were."""

@@ -71,7 +71,7 @@ def figures(*arguments):
 
 def test_an_expected_credit_becomes_one_that_was_booked_later_and_nothing_else_changes(it):
     fixed = {"granted": "1250.50", "paid_out": "-50.00", "closing": "1200.50", "open": "1200.50"}
-    fixed["owed"] = "1200.50"
+    fixed["owed"] = fixed["closing_by_documents"] = "1200.50"
     assert figures() == fixed | {"expected": "3.29"}
     assert "expected" not in figures("--month", "2026-12")
     (concluded,) = granted(close_month(it.reported.story))
@@ -117,6 +117,7 @@ def test_each_figure_opens_its_rows_and_the_download_is_that_of_the_command(it):
             ("open", "1200,50"),
             ("expected", "3,29"),
             ("owed", "1200,50"),
+            ("closing_by_documents", "1200,50"),
         )
     ]
     for language in LANGUAGES:
@@ -224,9 +225,14 @@ def test_the_reconciliation_has_its_rows_on_the_page_and_in_the_files(it):
     (row,) = rows_of(run("--csv", "--rows", "booked_outside").stdout_bytes)
     assert (row["document"], row["day"], row["document_date"]) == ("X-1", "2026-12-01", "2026-11-30")
     assert re.search(r"X-1 <small>dated 30.Nov", it.console.get(f"{PAGE}?figure=documents").text)
-    december = it.console.get(f"{PAGE}?from=2026-12-01&to=2026-12-31&figure=documents").text
-    assert ("of their booking: 1<" in december, "X-2 <small>date unknown" in december) == (True, True)
-    assert "without a date" in run("--month", "2026-12").stderr
+    assert totals["closing_by_documents"] == "1100.50"
+    link = re.search(r'href="([^"]+)">Deductions that may belong[^<]*: 1<', it.console.get(PAGE).text)[1]
+    assert "X-2 <small>date unknown" in it.console.get(PAGE + unescape(link)).text
+    assert ["without a date" in run("--month", f"2026-{n}").stderr for n in ("09", 11, 12)] == [
+        False,
+        True,
+        True,
+    ]
 
 
 def test_a_program_of_release_0_5_meets_no_new_figure_among_all_rows(it):

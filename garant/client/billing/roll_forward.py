@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 from typing import Literal, get_args
 
 from garant.client.answer import Answer, Field
@@ -27,11 +27,15 @@ RollForwardFigure = Literal[
     "expected",
 ]
 ROLL_FORWARD_FIGURES: tuple[RollForwardFigure, ...] = get_args(RollForwardFigure)
-ExtendedFigure = Literal["owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents"]
+ExtendedFigure = Literal[
+    "owed", "overpaid", "dated_outside", "booked_outside", "open_batches", "documents", "closing_by_documents"
+]
 """The two sides of the closing balance, and the reconciliation of `deducted` with the documents' dates."""
 EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
 AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
 ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
+SETTLED_WITHIN = timedelta(days=31)
+"""How long after its date a document is usually settled at the latest."""
 RollForwardKind = Literal["paid_before", "offset"]
 
 
@@ -68,7 +72,8 @@ class RollForward(Answer):
         "and the eight movements add up to `closing`, as do `open`, `held` and `unclaimed`, and `owed` and "
         "`overpaid`. `booked_later` and `expected` are for the accrual. `deducted`, `dated_outside`, "
         "`booked_outside` and `open_batches` add up to `documents`, the credits on the documents that are "
-        "dated in the range. The accrual and this reconciliation can change later"
+        "dated in the range. `closing_by_documents` is what `closing` would be if each deduction counted on "
+        "its document's date. The accrual and this reconciliation can change later"
     )
     expected_problem: str | None = Field(description="Why the figure `expected` is unknown, and so null")
     row_count: int = Field(description="The number of rows that the request chose, on all pages together")
@@ -76,7 +81,8 @@ class RollForward(Answer):
     missing_usage: int = Field(default=0, description="How many usage fees credits lack, up to `last_day`")
     undated: int = Field(
         default=0,
-        description="How many rows of `documents` have no date, and count on the day of their booking",
+        description="How many deductions have no document's date, of those that were booked in the range or "
+        "in the 31 days after it",
     )
 
 

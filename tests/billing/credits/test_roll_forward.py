@@ -222,7 +222,7 @@ def test_what_an_ended_subscription_forfeits_is_written_off(billing):
 
 
 def reconciled(billing, days):
-    return figures(billing, days, names=("deducted", *EXTENDED_FIGURES[2:]))
+    return figures(billing, days, names=("deducted", *EXTENDED_FIGURES[2:-1]))
 
 
 def deduct(billing, amount, key, day=None):

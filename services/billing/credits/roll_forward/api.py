@@ -13,7 +13,7 @@ from garant.client.status.expected_credits import LIST_EXPECTED_CREDITS
 from garant.errors import InvalidRequest
 from garant.time import MINUTE
 from services.billing.credits.roll_forward.rows import RollForwardRow, sum_rows
-from services.billing.credits.roll_forward.store import read_rows, touches_range
+from services.billing.credits.roll_forward.store import count_undated, read_rows, touches_range
 from services.billing.restore.history import list_restores
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.usage.missing import list_missing_usage
@@ -50,6 +50,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             now, zone = clock(), accepted_terms(connection).zone
             first, last = _choose_range(first, last, local_date(now, zone))
             rows = read_rows(connection, first, last, zone, now)
+            undated = count_undated(connection, first, last, zone)
             restores = list_restores(connection, day_start(first, zone))
             missing = list_missing_usage(connection, local_date(now, zone))
             names = dict(connection.execute(select(customers.c.account, customers.c.name)).all())
@@ -85,7 +86,7 @@ def roll_forward_routes(engine: Engine, status: SupportClient, clock: Clock) -> 
             "currencies": {name: {**sums, **unknown} for name, sums in sum_rows(rows).items()},
             "expected_problem": problem,
             "missing_usage": sum(one.month <= f"{last:%Y-%m}" for one in missing),
-            "undated": sum(row.figure == "documents" and not row.document_date for row in rows),
+            "undated": undated,
             "row_count": len(chosen),
             "rows": [row._asdict() | {"name": names.get(row.account)} for row in chosen[offset:][:limit]],
         }

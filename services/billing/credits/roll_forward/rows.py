@@ -83,11 +83,13 @@ def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollF
         yield row("closing", since, total := sum(closing.values()))
         yield from (row(part, since, amount) for part, amount in closing.items() if amount)
         yield row("owed" if total > 0 else "overpaid", since, total)
+        yield row("closing_by_documents", since, total)
 
 
 def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
     """Yields a credit's deductions on the documents that are dated from `first` through `last`, and the rows
-    that explain why these differ from the deductions that were booked on those days.
+    that explain why these differ from the deductions that were booked on those days. It also yields the
+    rows that turn the closing balance into `closing_by_documents`.
 
     A document whose date is unknown counts on the day of its booking. An offset is on no document, but the
     offsets of one day add up to 0.
@@ -95,7 +97,10 @@ def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iter
     for row, booked_on in _list_movements(history):
         if row.figure != "deducted" or row.day is None:
             continue
-        is_booked, is_dated = (first <= day <= last for day in (row.day, row.document_date or booked_on))
+        dated_on = row.document_date or booked_on
+        is_booked, is_dated = first <= row.day <= last, first <= dated_on <= last
+        if sign := (dated_on <= last) - (row.day <= last):
+            yield row._replace(figure="closing_by_documents", amount=sign * row.amount)
         if is_booked and not is_dated:
             yield row._replace(figure="dated_outside", amount=-row.amount)
         if is_dated and not is_booked:

@@ -9,6 +9,7 @@ from functools import cache
 
 from sqlalchemy import Connection, func, select
 
+from garant.client.billing.roll_forward import SETTLED_WITHIN
 from garant.events.billing import GOODWILL
 from garant.time import Instant
 from services.billing.credits.balances import PRICE
@@ -66,11 +67,16 @@ def read_rows(
     start, end = day_start(min(first, today), zone), day_start(through + _DAY, zone)
     in_range = _DATED.at >= start if last >= today else _DATED.at.between(start, end - 1)
     in_range |= _DATED.booked_at.between(start, end - 1) | _DATED.document_date.between(first, last)
+    is_settlement = _DATED.kind == "settlement"
     moved_or_open = (
         select(_DATED.subscription, _DATED.credit)
         .group_by(_DATED.subscription, _DATED.credit)
         .having(
-            (func.count().filter(in_range) > 0) | (func.sum(_DATED.amount).filter(_DATED.at < start) != 0)
+            (func.count().filter(in_range) > 0)
+            | (func.sum(_DATED.amount).filter(_DATED.at < start) != 0)
+            # A document and its booking can lie on opposite sides of the whole range.
+            | ((func.max(_DATED.document_date) > last) & (func.min(_DATED.at).filter(is_settlement) < start))
+            | ((func.min(_DATED.document_date) < first) & (func.max(_DATED.at).filter(is_settlement) >= end))
         )
     )
     credits = [(row.subscription, row.credit) for row in connection.execute(moved_or_open)]
@@ -108,12 +114,27 @@ def _read_histories(
 
 
 def _read_open_batches(connection: Connection, first: date, last: date) -> Iterator[RollForwardRow]:
-    """Yields the credit notes that are dated in the range, but whose batch nobody has settled yet."""
+    """Yields the rows for credit notes whose batch nobody has settled yet."""
     for line in connection.execute(select(batch_lines).where(IS_OPEN)):
-        if first <= (day := batch_date(line.batch)) <= last:
+        if (day := batch_date(line.batch)) <= last:
             of_credit = line.account, line.subscription, line.credit, line.currency
             row = RollForwardRow("open_batches", None, *of_credit, -line.amount, line.number, None, day)
-            yield from (row, row._replace(figure="documents"))
+            yield row._replace(figure="closing_by_documents")
+            yield from (row, row._replace(figure="documents")) if first <= day else ()
+
+
+def count_undated(connection: Connection, first: date, last: date, zone: str) -> int:
+    """Returns how many deductions on another system's documents may belong to the range, but have no date.
+    Those that were booked in the month after it count too."""
+    start, end = day_start(first, zone), day_start(last + _DAY + SETTLED_WITHIN, zone)
+    undated = (
+        select(_entry.credit)
+        .where(_entry.document.is_not(None), _entry.cause != PRICE)
+        .group_by(_entry.subscription, _entry.credit, _entry.document)
+        .having(func.count(_entry.document_date) == 0, func.sum(_entry.amount) != 0)
+        .having(func.min(_entry.booked_at).between(start, end - 1))
+    )
+    return connection.execute(select(func.count()).select_from(undated.subquery())).scalar_one()
 
 
 def _read_booked_later(

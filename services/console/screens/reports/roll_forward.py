@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from garant.client.billing.roll_forward import ALL_FIGURES, GET_ROLL_FORWARD
+from garant.client.billing.roll_forward import ALL_FIGURES, GET_ROLL_FORWARD, SETTLED_WITHIN
 from services.console.pages.forms import Form
 from services.console.screens.reports.periods import first_day, list_usual_periods
 from services.console.screens.reports.report import SCREEN, guess_csv_format
@@ -29,7 +29,7 @@ _GROUPS = {
     "accrual": ("booked_later", "expected"),
 }
 """The figures under each heading of the table."""
-_RECONCILIATION = {"reconciliation": ("deducted", *_DIFFERENCES, "documents")}
+_RECONCILIATION = {"reconciliation": ("deducted", *_DIFFERENCES, "documents", "closing_by_documents")}
 
 
 @SCREEN.get("/roll-forward")
@@ -68,6 +68,7 @@ def show_roll_forward(
         "roll_forward.html",
         report=report,
         groups=_GROUPS | _RECONCILIATION if reconciles else _GROUPS,
+        undated_until=report.last_day + SETTLED_WITHIN,
         has_claims=has_unclaimed or request.uses("claims"),
         periods=periods,
         scope=scope,
