@@ -241,6 +241,7 @@ def test_declined_goodwill_is_not_reported_and_leaves_no_debt(it: Restorable, ht
 def test_a_forfeited_credit_covers_goodwill_that_is_taken_back(it: Restorable, http: TestClient) -> None:
     it.start("S-2", term="month", price="20.00", starts_on="2025-12-01")
     it.cancel("2026-01-01", "S-2")
+    it.cancel("2026-01-01")  # or it would be the successor
     it.clock.now -= 45 * DAY
     it.issue("2025-12-01")
     it.clock.now += 45 * DAY

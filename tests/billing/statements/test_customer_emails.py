@@ -394,7 +394,7 @@ async def test_a_credit_in_the_united_states_names_the_product_and_no_tax(post, 
 
 
 @pytest.mark.parametrize(
-    ("ends_on", "outcome"), [("2027-12-01", "or refunded"), ("2026-12-01", "rest lapses")]
+    ("ends_on", "outcome"), [("2027-12-01", "or refunded"), ("2026-12-01", "this credit lapses")]
 )
 async def test_a_leaver_is_told_whether_a_forfeiting_credit_lapses(post, ends_on, outcome):
     post.switch(credits=True)

@@ -144,6 +144,7 @@ def _history(record: CreditRecordResponse) -> list[CreditStep]:
         note = one.decline_reason if one.kind == "write-off" or one.is_offset else one.note
         if one.document:
             note = f"{one.document} · {note}".removesuffix(f" · deducted by {one.document}")
+            note = note.removesuffix(f" · {one.document} was deleted or voided")
         kind, note = ("credit_note", one.credit_note) if one.credit_note else (name_entry(one), note)
         step = CreditStep(one.booked_at, kind, one.author, note, one.amount, one.invoice)
         lines.append(step._replace(document_date=one.document_date))
