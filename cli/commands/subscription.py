@@ -33,6 +33,8 @@ from garant.client.billing.subscriptions import (
     CancellationPreview,
     SubscriptionResponse,
 )
+from garant.client.status.expected_credits import fetch_expected_total
+from garant.money import format_amount
 from shared.terms.plan_names import promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
@@ -374,22 +376,24 @@ def cancel_subscription(
     if withdraw:
         _print(BILLING.call(WITHDRAW_CANCELLATION, subscription, key=key))
     elif dry_run:
-        click.echo(_describe_lapsing(BILLING.call(CHECK_CANCELLATION, subscription, body=body)))
+        click.echo(_describe_lapsing(subscription, BILLING.call(CHECK_CANCELLATION, subscription, body=body)))
         ids = {"account": BILLING.call(GET_SUBSCRIPTION, subscription).account, "subscription": subscription}
         _print_credits({"type": "SubscriptionCancelled", **ids, **body})
     else:
         _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body=body, key=key))
         with suppress(RequestRefused):  # an older billing has no such route
             if (preview := BILLING.call(CHECK_CANCELLATION, subscription, body=body)).lapsing:
-                click.echo(f"warning: {_describe_lapsing(preview)}", err=True)
+                click.echo(f"warning: {_describe_lapsing(subscription, preview)}", err=True)
 
 
-def _describe_lapsing(preview: CancellationPreview) -> str:
+def _describe_lapsing(subscription: str, preview: CancellationPreview) -> str:
     if preview.successor:
         return f"No credit lapses, because {preview.successor} takes over."
     lines = [f"{preview.currency} {preview.total} lapses:" if preview.lapsing else "No booked credit lapses."]
     lines += [f"  {one.credit}  {one.amount}" for one in preview.lapsing]
-    if preview.forfeits:
+    if preview.forfeits and (expected := fetch_expected_total(STATUS, subscription)):
+        lines.append(f"Another {format_amount(expected)} is earned so far, and lapses if no invoice follows.")
+    elif preview.forfeits:
         lines.append("Credit that is granted later, such as for the last billing period, can still lapse.")
     if preview.forfeits or preview.lapsing:
         lines.append(

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from garant.client import RequestRefused, ServiceClient
 from garant.client.answer import Answer
 from garant.client.endpoint import Endpoint
 from garant.client.fields import Money
@@ -17,3 +20,13 @@ class ExpectedCredit(Answer):
 
 
 LIST_EXPECTED_CREDITS = Endpoint("GET", "/expected-credits", list[ExpectedCredit])
+
+
+def fetch_expected_total(status: ServiceClient, subscription: str) -> int:
+    """Returns what a subscription has earned but was not granted yet, in hundredths. The result is 0 if the
+    status service cannot say."""
+    with suppress(RequestRefused):
+        return sum(
+            one.amount for one in status.call(LIST_EXPECTED_CREDITS) if one.subscription == subscription
+        )
+    return 0

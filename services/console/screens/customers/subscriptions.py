@@ -21,6 +21,7 @@ from garant.client.billing.subscriptions import (
     CHECK_CHANGE,
     GET_SUBSCRIPTION,
     LIST_SUBSCRIPTION_EVENTS,
+    LIST_SUBSCRIPTIONS,
     SET_PRODUCT,
     START_SUBSCRIPTION,
     WITHDRAW_CANCELLATION,
@@ -28,6 +29,7 @@ from garant.client.billing.subscriptions import (
     SubscriptionResponse,
 )
 from garant.client.endpoint import Endpoint
+from garant.client.status.expected_credits import fetch_expected_total
 from garant.events import SubscriptionCancelled
 from garant.events.codec import decode_event, encode
 from garant.money import format_amount, parse_amount
@@ -44,6 +46,7 @@ from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
 
 DEPLOYMENTS = ("cloud", "on-premises")
+_LONGEST_GAP_DAYS = 62
 _TERMS = tuple(TERM_MONTHS)
 _CURRENCIES = ("CHF", "EUR", "USD", "GBP")
 _PRICE_LIMIT = 10**14
@@ -100,6 +103,8 @@ def start(request: StaffRequest, account: str = "") -> Response:
     }
     owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
     _question_quota(request, body, body["starts_on"])
+    if account and not form.errors:
+        _question_gap(request, account, date.fromisoformat(body["starts_on"]))
     if not form.errors:
         with form.sending():
             try:
@@ -268,11 +273,15 @@ def cancel(request: StaffRequest, subscription: str) -> Response:
         return show_cancellation(request, subscription)
     with suppress(RequestRefused):  # an older billing has no such route
         shown["lapse"] = request.billing.call(CHECK_CANCELLATION, subscription, body={"ends_on": ends_on})
+    lapse, expected = shown.get("lapse"), 0
+    if lapse and lapse.forfeits and not lapse.successor:
+        expected = fetch_expected_total(request.status, subscription)
+        shown["expected"] = expected and request.locale.money(format_amount(expected), lapse.currency)
     if "preview" in form.values:
         event = SubscriptionCancelled(before.account, subscription, date.fromisoformat(ends_on))
         return _render(request, "cancel.html", subscription, **shown, **describe_credits(request, [event]))
-    if (lapse := shown.get("lapse")) and lapse.lapsing:
-        form.ask("ends_on", request.locale.money(lapse.total, lapse.currency), "lapse_question")
+    if lapse and (most := parse_amount(lapse.total) + expected):
+        form.ask("ends_on", request.locale.money(format_amount(most), lapse.currency), "lapse_question")
     if not form.errors and _record(request, before, CANCEL_SUBSCRIPTION, {"ends_on": ends_on}):
         return request.redirect(address_of(before.account), request.locale.text("cancelled"))
     return _render(request, "cancel.html", subscription, **shown)
@@ -364,6 +373,23 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
         form.ask("quota", str(mismatch.hours), "finding_invalid_quota", **dict(mismatch))
         if "quota" in form.errors:  # the form has no such field
             form.errors.setdefault("", form.errors.pop("quota"))
+
+
+def _question_gap(request: RequestContext, account: str, starts_on: date) -> None:
+    """Asks about a start shortly after the end of another subscription whose credit lapses. The form proposes
+    today, so a successor that is entered some days late would leave a gap by mistake."""
+    for one in request.billing.read_all(LIST_SUBSCRIPTIONS, account=account):
+        if one.ends_on and 0 < (starts_on - one.ends_on).days <= _LONGEST_GAP_DAYS:
+            with suppress(RequestRefused):  # an older billing has no such route
+                body = {"ends_on": str(one.ends_on)}
+                if (lapse := request.billing.call(CHECK_CANCELLATION, one.subscription, body=body)).lapsing:
+                    lost, day = (
+                        request.locale.money(lapse.total, lapse.currency),
+                        request.locale.day(one.ends_on),
+                    )
+                    request.form.ask(
+                        "starts_on", lost, "gap_question", subscription=one.subscription, day=day
+                    )
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:
