@@ -35,7 +35,7 @@ EXTENDED_FIGURES: tuple[ExtendedFigure, ...] = get_args(ExtendedFigure)
 AnyFigure = Literal[RollForwardFigure, ExtendedFigure]
 ALL_FIGURES: tuple[AnyFigure, ...] = get_args(AnyFigure)
 SETTLED_WITHIN = timedelta(days=31)
-"""How long after its date a document is usually settled at the latest."""
+"""A deduction without a date may belong to a range that ended up to this long before its booking."""
 RollForwardKind = Literal["paid_before", "offset"]
 
 

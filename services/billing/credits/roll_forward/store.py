@@ -120,7 +120,9 @@ def _read_open_batches(connection: Connection, first: date, last: date) -> Itera
             of_credit = line.account, line.subscription, line.credit, line.currency
             row = RollForwardRow("open_batches", None, *of_credit, -line.amount, line.number, None, day)
             yield row._replace(figure="closing_by_documents")
-            yield from (row, row._replace(figure="documents")) if first <= day else ()
+            if first <= day:
+                yield row
+                yield row._replace(figure="documents")
 
 
 def count_undated(connection: Connection, first: date, last: date, zone: str) -> int:

@@ -162,8 +162,8 @@ def _take_next(engine: Engine, quiet_minutes: int, now: Instant) -> tuple[str, d
 
 
 def _asks_for_claim(connection: Connection, ids: list[str], today: date) -> bool:
-    """Whether only the statement tells the customer of a credit that they must claim, because credit emails
-    are off."""
+    """Whether the statement is the customer's only request to claim a credit. It is if one of the
+    subscriptions `ids` has a claimable credit, and credit emails are off."""
     if find_switched_on(connection, "credits") is not None:
         return False
     return any(

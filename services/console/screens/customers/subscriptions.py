@@ -383,13 +383,9 @@ def _question_gap(request: RequestContext, account: str, starts_on: date) -> Non
             with suppress(RequestRefused):  # an older billing has no such route
                 body = {"ends_on": str(one.ends_on)}
                 if (lapse := request.billing.call(CHECK_CANCELLATION, one.subscription, body=body)).lapsing:
-                    lost, day = (
-                        request.locale.money(lapse.total, lapse.currency),
-                        request.locale.day(one.ends_on),
-                    )
-                    request.form.ask(
-                        "starts_on", lost, "gap_question", subscription=one.subscription, day=day
-                    )
+                    lost = request.locale.money(lapse.total, lapse.currency)
+                    ended = {"subscription": one.subscription, "day": request.locale.day(one.ends_on)}
+                    request.form.ask("starts_on", lost, "gap_question", **ended)
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:
