@@ -179,7 +179,7 @@ def test_a_leaver_is_told_that_the_expected_credit_can_lapse(services, read):
         assert "lapses" not in read("/")
     story.record(cancelled("2027-01-01"))
     with figures_of(story, services.clock):
-        assert "a credit lapses unless another invoice can deduct it" in read("/")
+        assert "a credit that no further invoice can deduct lapses" in read("/")
 
 
 def test_a_year_has_its_own_times_and_expects_no_credit_for_an_unconfirmed_outage(services, read):
