@@ -89,10 +89,12 @@ class StatusPage:
             self.process.wait()
 
     def answers(self) -> bool:
+        """Whether the service runs and has written its urgent files, of which 404.html is the last."""
         assert self.process is not None
         assert self.process.poll() is None, self.log.read_text()
         try:
-            return self.ask("GET", "/live").status_code == self.get("/en/").status_code == 200
+            answers = self.ask("GET", "/live"), self.get("/en/"), self.get("/404.html")
+            return all(answer.status_code == 200 for answer in answers)
         except httpx.HTTPError:
             return False
 
