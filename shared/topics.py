@@ -30,7 +30,7 @@ class Spread(Enum):
 class Topic(Struct, frozen=True):
     """A topic. `kept_ms` is how long records are kept (None: for ever); of a `compacted` topic only the last
     record of each key is kept. With `append_time` the broker sets the time of records, not the client.
-    Only the receiver or the Kafka connector needs an `optional` topic."""
+    An installation that lacks an `optional` topic only lacks the feature that uses it."""
 
     name: str
     what: str
@@ -205,6 +205,14 @@ REJECTED = Topic(
 DEAD_LETTERS = Topic(
     "dead.letters", "Records that could not be read, unchanged, with their origin.", None, Spread.ONE
 )
+LEAVERS = Topic(
+    "restore.leavers",
+    "Keyed hashes of the people who were erased or have unsubscribed, and each database's last changes.",
+    "service and hash",
+    Spread.ONE,
+    compacted=True,
+    optional=True,
+)
 UPTIME_STATE = Topic(
     "sla.uptime.state",
     "Snapshots of the uptime projection, in pieces.",
@@ -238,6 +246,7 @@ TOPICS: tuple[Topic, ...] = (
     NOTICES,
     REJECTED,
     DEAD_LETTERS,
+    LEAVERS,
     UPTIME_STATE,
     SLA_STATE,
 )

@@ -138,7 +138,7 @@ def prepare_plan(settings: KafkaSettings) -> TopicPlan:
         if not all(topic.optional for topic in plan.create):
             raise
         # The admin of an earlier release has no permission for it, and the upgrade must not fail for that.
-        click.echo(f"warning: {error} Until then only the receiver and the Kafka connector cannot work.")
+        click.echo(f"warning: {error} Until then only the features that use these topics cannot work.")
         return structs.replace(plan, create=())
     return plan
 

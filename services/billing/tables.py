@@ -36,9 +36,11 @@ from garant.money import Amount
 from garant.time import Instant
 from shared.activity.store import activity_table
 from shared.database import PUBLISHING_CREDITS, DatabaseConfig
+from shared.database.address_hashes import hash_key_table
 from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
+from shared.database.leavers import Leavers, leavers_table
 from shared.database.long_lists import MAX_IN_QUERY as MAX_IN_QUERY
 from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table
@@ -176,6 +178,7 @@ invoices = Table(
     CheckConstraint("carried_over >= 0", name="carried_over_is_credit"),
     UniqueConstraint("subscription", "term_start", "edition", name="one_invoice_per_edition"),
     Index("invoices_by_end", "term_end", "term_start", "subscription"),
+    Index("invoices_by_time", "issued_at"),
 )
 """`edition` counts the invoices of one term: 2 is the replacement of a voided first one. `held` is the credit
 that was held when the invoice was issued, so that it could not be deducted. `document` is what the customer
@@ -231,6 +234,11 @@ customers = Table(
 """The billing details of accounts as JSON, and the name in them. They are personal data
 and on no topic."""
 
+
+leavers = leavers_table(metadata)
+hash_keys = hash_key_table(metadata)
+ERASURES = Leavers(leavers, hash_keys)
+"""The erased email addresses, which no import or restore brings back into billing details."""
 
 sellers = Table(
     "sellers",

@@ -28,6 +28,7 @@ from shared.activity.store import activity_table
 from shared.database.address_hashes import hash_key_table
 from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
+from shared.database.leavers import Leavers, leavers_table
 from shared.profile.brand_store import BrandStore
 
 metadata = MetaData()
@@ -153,10 +154,18 @@ subscribers = Table(
 time of the import, and `subscribed_at` the time that the file gave. `signed_up_at` is when the person last
 confirmed the page's form, which overrides an earlier opt-out; NULL for imports and for releases up to 0.5."""
 
-former_subscribers = Table("former_subscribers", metadata, Column("digest", String(64), primary_key=True))
-"""The addresses that imports skip, because their owners left or were erased, as HMAC-SHA256."""
-
+former_subscribers = leavers_table(metadata, "former_subscribers")
 hash_keys = hash_key_table(metadata)
+FORMER_SUBSCRIBERS = Leavers(former_subscribers, hash_keys)
+"""The addresses that no import or restore brings back, because their owners left or were erased."""
+
+counters = Table(
+    "counters",
+    metadata,
+    Column("name", String(100), primary_key=True),
+    Column("last", BigInteger, nullable=False),
+)
+"""The times of a restore, until support has them for its review."""
 
 notifications = Table(
     "notifications",

@@ -36,6 +36,7 @@ from shared.database.address_hashes import hash_key_table
 from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
+from shared.database.leavers import Leavers, leavers_table
 from shared.terms.store import terms_records_table
 from shared.topics import TICKET_EVENTS
 
@@ -129,15 +130,12 @@ addresses = Table(
 )
 """The addresses that contacts write from, in lower case. We write to the one whose `place` is 0."""
 
-unsubscriptions = Table(
-    "unsubscriptions",
-    metadata,
-    Column("digest", String(64), primary_key=True),
-    Column("at", BigInteger, nullable=False),
-)
-"""The keyed hashes of people who unsubscribed from the status page while they were not contacts."""
-
+leavers = leavers_table(metadata)
 hash_keys = hash_key_table(metadata)
+OPT_OUTS = Leavers(leavers, hash_keys)
+"""The addresses whose owners want no emails about incidents, whether they are contacts or not."""
+ERASURES = Leavers(leavers, hash_keys, "erased ")
+"""The addresses and contact ids of erased people, and the content digests of erased emails."""
 
 customer_domains = Table(
     "customer_domains",

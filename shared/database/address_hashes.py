@@ -1,4 +1,4 @@
-"""Keyed hashes, by which a service recognises a former subscriber without keeping the address."""
+"""Keyed hashes, by which a service recognises somebody who has left without keeping the address."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ from shared.database import insert_missing
 
 
 def hash_key_table(metadata: MetaData) -> Table:
-    """The table with the random key, in hex. In the database, all instances and restores have it."""
+    """The table with the random key, in hex. A migration makes the key, so every dump has it."""
     purpose = Column("purpose", String(20), primary_key=True)
     return Table("hash_keys", metadata, purpose, Column("secret", String(64), nullable=False))
 
 
 def load_hasher(connection: Connection, keys: Table) -> Callable[[str], str]:
-    """A function that gives the HMAC-SHA256 of an address, whatever its case. The first use makes the key."""
-    insert_missing(connection, keys, [{"purpose": "subscribers", "secret": secrets.token_hex(32)}])
+    """A function that gives the HMAC-SHA256 of an address, whatever its case."""
+    if connection.scalar(select(keys.c.secret)) is None:
+        insert_missing(connection, keys, [{"purpose": "subscribers", "secret": secrets.token_hex(32)}])
     key = bytes.fromhex(connection.execute(select(keys.c.secret)).scalar_one())
     return lambda address: hmac.new(key, address.lower().encode(), sha256).hexdigest()

@@ -22,6 +22,7 @@ from shared.topics import (
     DEADLINES,
     DEDUCTIONS,
     JOURNAL,
+    LEAVERS,
     MONTHS,
     NOTICES,
     PROBE_LOCATIONS,
@@ -48,7 +49,7 @@ class Access(Struct, frozen=True):
     The permission to read or write a topic or a group includes the one to describe it. An idempotent producer
     needs no more than to write (Kafka 3.0 and later). It may also read the topics that it `watches`, but
     outside its groups, and it starts and does its other work without them. It also starts without the
-    topics that it `can_lack`, which it writes only if a setting says so."""
+    topics that it `can_lack`, which only one of its features writes."""
 
     service: str
     what: str
@@ -109,25 +110,27 @@ ACCESSES = (
         "billing",
         "ledger and invoices",
         reads=(SUBSCRIPTION_EVENTS, CREDITS, QUOTA, MONTHS, BILLING_CREDITS),
-        writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEDUCTIONS, DEAD_LETTERS),
+        writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEDUCTIONS, DEAD_LETTERS, LEAVERS),
         groups=("billing",),
-        watches=(TERMS_EVENTS,),
-        can_lack=(DEDUCTIONS,),
+        watches=(TERMS_EVENTS, LEAVERS),
+        can_lack=(DEDUCTIONS, LEAVERS),
     ),
     Access(
         "support",
         "tickets, work and every email that we send",
         reads=(SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS, DEADLINES, QUOTA, NOTICES),
-        writes=(TICKET_EVENTS, DEAD_LETTERS),
+        writes=(TICKET_EVENTS, DEAD_LETTERS, LEAVERS),
         groups=("support",),
-        watches=(JOURNAL, REJECTED, DEAD_LETTERS),
+        watches=(JOURNAL, REJECTED, DEAD_LETTERS, LEAVERS),
+        can_lack=(LEAVERS,),
     ),
     Access(
         "status",
         "writing the status page, and what staff state about targets and terms",
         reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
-        writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
-        watches=(SLA_STATE, PROBE_LOCATIONS),
+        writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, LEAVERS),
+        watches=(SLA_STATE, PROBE_LOCATIONS, LEAVERS),
+        can_lack=(LEAVERS,),
     ),
     Access(
         "console",

@@ -16,13 +16,24 @@ class RestoreReview(Answer):
         "change in the dump"
     )
     is_portal_paused: bool = Field(
-        description="Whether customers get no sign-in links until the review is confirmed. Staff never get "
-        "sign-in links during a review"
+        description="Whether customers get no sign-in links until the review is confirmed."
     )
     tickets: list[str] = Field(
         description="The tickets that have events on Kafka which are missing from the restored database"
     )
     signed_in: list[str] = Field(description="Contacts who have signed in since the restore")
+    databases: list[str] = Field(
+        default=["billing", "status", "support"],
+        description="The services whose databases were restored. Staff's sign-in links wait if support's was",
+    )
+    is_kafka_intact: bool = Field(
+        default=False,
+        description="Whether Kafka is known to have lost nothing, so that erasures, unsubscriptions and "
+        "opt-outs were repeated automatically",
+    )
+    waiting_emails: int = Field(
+        default=0, description="How many bulk emails from before the restore wait for the confirmation"
+    )
 
 
 class BackupState(Answer):
@@ -35,6 +46,8 @@ class BackupState(Answer):
 
 GET_BACKUPS = Endpoint("GET", "/backups", BackupState)
 CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
+REPORT_RESTORE = Endpoint("POST", "/backups/review", NoneType)
+"""Opens the review, because a service has noticed that its database was restored."""
 REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
 """Records that a backup has just succeeded. It takes no body."""
 REPORT_BACKUP_FAILURE = Endpoint("POST", "/backups/failure", NoneType)

@@ -2,7 +2,8 @@
 
 An email address is personal data. It stands in two tables only and in no log, and is deleted as soon as it is
 of no use: when its owner does not confirm, or unsubscribes. The support service, which has the emails, is
-then told to erase it as well. Only a keyed hash stays of who has left, so that no import brings them back.
+then told to erase it as well. Only a keyed hash stays of who has left, so that no import or restore brings
+them back.
 """
 
 from __future__ import annotations
@@ -21,14 +22,12 @@ from garant.time import DAY, HOUR, Instant, format_instant
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
 from services.status.subscribers.subscriber_file import SubscriberTable
 from services.status.tables import (
-    former_subscribers,
-    hash_keys,
+    FORMER_SUBSCRIBERS,
     notifications,
     subscribers,
     subscription_requests,
 )
 from shared.database import Clock, insert_missing, lock_name
-from shared.database.address_hashes import load_hasher
 from shared.database.long_lists import select_in
 from shared.locales.locale import Language
 
@@ -119,6 +118,7 @@ def confirm_subscription(connection: Connection, token: str, clock: Clock) -> bo
         subscriber = connection.execute(chosen.returning(c.subscriber)).scalar_one()
         confirmed = update(subscription_requests).where(subscription_requests.c.request == request.request)
         connection.execute(confirmed.values(subscriber=subscriber))
+        FORMER_SUBSCRIBERS.cancel(connection, [request.address], now)
     return True
 
 
@@ -154,12 +154,26 @@ def apply_opt_outs(connection: Connection, opt_outs: Mapping[str, int], now: Ins
     """Unsubscribes the contacts who have opted out and not signed up since, and keeps imports from adding
     them. `opt_outs` has the time (ms) for each address, which is in lower case."""
     lock_name(connection, _IMPORT_LOCK)
-    c = subscribers.c
-    for row in [*select_in(connection, select(c.address, c.signed_up_at), func.lower(c.address), opt_outs)]:
+    c, staying = subscribers.c, set[str]()
+    for row in select_in(connection, select(c.address, c.signed_up_at), func.lower(c.address), opt_outs):
         if (row.signed_up_at or 0) <= opt_outs[row.address.lower()]:
             _forget_address(connection, row.address, now)
-    hash_address = load_hasher(connection, hash_keys)
-    insert_missing(connection, former_subscribers, [{"digest": hash_address(one)} for one in opt_outs])
+        else:
+            staying.add(row.address.lower())
+    known = FORMER_SUBSCRIBERS.find(connection, opt_outs)
+    FORMER_SUBSCRIBERS.add(connection, opt_outs.keys() - staying - known.keys(), now)
+
+
+def forget_former_subscribers(connection: Connection, now: Instant) -> None:
+    """Deletes the subscribers and requests of people who have left, which a restore has brought back."""
+    lock_name(connection, _IMPORT_LOCK)
+    s, r = subscribers.c, subscription_requests.c
+    latest = dict(connection.execute(select(r.address, r.requested_at).order_by(r.requested_at)).all())
+    for address, at in connection.execute(select(s.address, func.coalesce(s.signed_up_at, 0))):
+        latest[address] = at
+    for address, left_at in FORMER_SUBSCRIBERS.find(connection, latest).items():
+        if latest[address] < left_at:
+            _forget_address(connection, address, now)
 
 
 def erase_addresses(connection: Connection, addresses: Sequence[str], now: Instant) -> int:
@@ -174,7 +188,7 @@ def erase_addresses(connection: Connection, addresses: Sequence[str], now: Insta
 def _forget_address(connection: Connection, address: str, now: Instant) -> int:
     """Leaves only the keyed hash of an address; returns how many subscribers and requests had it."""
     lock_name(connection, f"address {_digest(address)}")
-    insert_missing(connection, former_subscribers, [{"digest": load_hasher(connection, hash_keys)(address)}])
+    FORMER_SUBSCRIBERS.add(connection, [address], now)
     removed: list[str] = []
     for table in (subscribers, subscription_requests):
         removed += connection.scalars(
@@ -191,14 +205,13 @@ def import_subscribers(
     lock_name(connection, _IMPORT_LOCK)
     # In this order, somebody who unsubscribes meanwhile is in at least one of the two sets.
     known = set(connection.scalars(select(func.lower(subscribers.c.address))))
-    former = set(connection.scalars(select(former_subscribers.c.digest)))
-    hash_address = load_hasher(connection, hash_keys)
+    former = FORMER_SUBSCRIBERS.find(connection, (row.address.lower() for row in table.rows))
     new: dict[str, dict[str, Any]] = {}
     skipped = list(table.skipped)
     for row in table.rows:
         if (address := row.address.lower()) in known:
             continue
-        if address in new or hash_address(address) in former:
+        if address in new or address in former:
             reason: SkipReason = "repeated" if address in new else "left"
             skipped.append(SkippedSubscriber(line=row.line, address=row.address, reason=reason, detail=""))
             if first := new.get(address):  # some files have a row for each component

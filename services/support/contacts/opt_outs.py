@@ -9,10 +9,8 @@ from sqlalchemy import Connection, func, select, update
 
 from services.support.email.sending.outbox import UNDELIVERED, cancel_waiting
 from services.support.email.sending.sending_limits import TO_SUBSCRIBERS
-from services.support.tables import addresses, contacts, hash_keys, outgoing_emails, unsubscriptions
-from shared.database import lock_name, upsert
-from shared.database.address_hashes import load_hasher
-from shared.database.long_lists import select_in
+from services.support.tables import OPT_OUTS, addresses, contacts, outgoing_emails
+from shared.database import lock_name
 
 log = structlog.get_logger()
 
@@ -43,17 +41,12 @@ def opt_out_subscriber(connection: Connection, subscriber: str, now: int) -> Non
     if contact := connection.scalar(select(addresses.c.contact).filter_by(address=address.lower())):
         record_opt_out(connection, contact, now)
     else:
-        upsert(
-            connection, unsubscriptions, {"digest": load_hasher(connection, hash_keys)(address), "at": now}
-        )
+        OPT_OUTS.add(connection, [address], now)
 
 
 def find_earlier_opt_outs(connection: Connection, new_addresses: Iterable[str]) -> dict[str, int]:
     """Like `read_opt_outs`, together with those of the `new_addresses` whose owners have unsubscribed."""
-    hash_address = load_hasher(connection, hash_keys)
-    by_digest = {hash_address(address): address for address in new_addresses}
-    rows = select_in(connection, select(unsubscriptions), unsubscriptions.c.digest, by_digest)
-    return {by_digest[row.digest]: row.at for row in rows} | read_opt_outs(connection)
+    return OPT_OUTS.find(connection, new_addresses) | read_opt_outs(connection)
 
 
 def read_opt_outs(connection: Connection, address: str | None = None) -> dict[str, int]:

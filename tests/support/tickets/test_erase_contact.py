@@ -334,7 +334,7 @@ NOT_PERSONAL = {
     "staff": "person name email",
     "staff_email_tickets": "email ticket severity subject_digest",
     "ticket_email_opt_outs": "digest",
-    "unsubscriptions": "digest",
+    "leavers": "digest",
     "hash_keys": "purpose secret",
     "customer_names": "account name",
     "staff_links": "digest person browser_digest",

@@ -1,0 +1,70 @@
+"""The people who have left: who was erased, or wants no more emails. Only keyed hashes of them are kept.
+
+Each service has its own list and key. `restore_watch.py` keeps a copy of the lists on Kafka.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct
+from sqlalchemy import BigInteger, Boolean, Column, Connection, Index, MetaData, String, Table, false, select
+
+from shared.database import upsert_all
+from shared.database.address_hashes import load_hasher
+from shared.database.long_lists import select_in
+
+
+def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
+    """The table of a list. `at` (ms) is when the person left or, with `has_returned`, came back; it is 0 if
+    that is unknown. `is_published` says whether Kafka has the row as it is now."""
+    return Table(
+        name,
+        metadata,
+        Column("digest", String(64), primary_key=True),
+        Column("at", BigInteger, nullable=False, server_default="0"),
+        Column("has_returned", Boolean, nullable=False, server_default=false()),
+        Column("is_published", Boolean, nullable=False, server_default=false()),
+        Index(f"{name}_unpublished", "is_published"),
+    )
+
+
+class Leavers(Struct, frozen=True):
+    """One list of people who have left, in `table`, hashed with the key in `keys`. A person is named by an
+    email address or an id. Lists that share a table differ in the `prefix` that is hashed with each name."""
+
+    table: Table
+    keys: Table
+    prefix: str = ""
+
+    def add(self, connection: Connection, names: Iterable[str], at: int) -> None:
+        """Records that these people have left at `at` (ms)."""
+        self._write(connection, self._hash(connection, names), at, has_returned=False)
+
+    def cancel(self, connection: Connection, names: Iterable[str], at: int) -> None:
+        """Records that those of these people who had left have come back."""
+        left = self.find(connection, names)
+        self._write(connection, self._hash(connection, left), at, has_returned=True)
+
+    def find(self, connection: Connection, names: Iterable[str]) -> dict[str, int]:
+        """When (ms) each of these people left, without those who have not left or have come back."""
+        c, names = self.table.c, set(names)
+        hash_name = load_hasher(connection, self.keys)
+        digests = {name: hash_name(self.prefix + name) for name in names}
+        rows = select_in(
+            connection, select(c.digest, c.at).where(~c.has_returned), c.digest, digests.values()
+        )
+        left = {row.digest: row.at for row in rows}
+        return {name: left[digest] for name, digest in digests.items() if digest in left}
+
+    def _hash(self, connection: Connection, names: Iterable[str]) -> list[str]:
+        hash_name = load_hasher(connection, self.keys)
+        return sorted({hash_name(self.prefix + name) for name in names})
+
+    def _write(self, connection: Connection, digests: list[str], at: int, *, has_returned: bool) -> None:
+        # After a restore the later of two versions of a row wins, so its time grows whatever the clock says.
+        c = self.table.c
+        before = {row.digest: row.at for row in select_in(connection, select(self.table), c.digest, digests)}
+        same = {"has_returned": has_returned, "is_published": False}
+        rows = [{"digest": one, "at": max(at, before.get(one, -1) + 1), **same} for one in digests]
+        upsert_all(connection, self.table, rows)
