@@ -20,6 +20,7 @@ def align_database(
     """Resynchronises the database of a stopped service with Kafka; returns what was done, in lines.
 
     Billing's next invoice gets the number after `last_invoice`, if that is higher than its own last one.
+    Without `last_invoice`, invoicing waits until somebody resumes it.
     Raises NotAligned if the service still runs or if database and Kafka do not belong together,
     InvalidRequest for a `last_invoice` that is none, DatabaseUnusable, RecordsMissing and PermissionMissing.
     """

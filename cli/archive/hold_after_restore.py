@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from services.billing.restore.hold import hold_invoicing
+from services.billing.restore.hold import WAITING, hold_invoicing
 from services.support.tickets.restore_database import pause_sign_in
 from shared.settings import HomeSettings
 
@@ -14,5 +14,5 @@ def hold_after_restore(dumped_at: int) -> str:
     pause_sign_in(home, dumped_at)
     lines = ["Emailed sign-in links are paused, for customers too: see Today, or `garant archive review`."]
     if hold_invoicing(home, dumped_at):
-        lines.append("Invoicing waits for the last number sent: see Today, or `garant invoice resume`.")
+        lines.append(WAITING)
     return "\n".join(lines)

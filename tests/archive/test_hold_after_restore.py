@@ -11,7 +11,6 @@ from garant.client.billing.invoices import GET_HOLD, LIST_INVOICES
 from garant.client.support.backups import REPORT_BACKUP
 from garant.time import HOUR
 from services.billing.app import issue_and_update_gauges
-from services.billing.restore.invoices import confirm_restore
 from services.billing.settings import BillingSettings
 from services.support.installation.backups.review import BACKED_UP_AT
 from services.support.tables import counters
@@ -61,8 +60,6 @@ def post(browser, path, **fields):
 @ON_BOTH
 def test_invoicing_waits_for_a_plausible_number_and_goes_on_after_it(billing):
     assert "garant invoice resume" in hold_after_restore(DUMPED_AT)
-    with write_transaction(billing.engine) as connection:
-        confirm_restore(connection, None)  # as another `align` does
     for reason, numbers in {
         "2026-000002 has been used": ("", "2026-000001"),
         "unlikely": ("2026-000500", "2027-000001", "2025-000009"),

@@ -11,8 +11,8 @@ from garant.money import parse_amount
 from garant.time import Instant
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
-from services.billing.restore.hold import check_plausible, read_last_number, resume_invoicing
-from services.billing.restore.invoices import DUMPED_AT, is_restore_unconfirmed
+from services.billing.restore.hold import check_plausible, resume_invoicing
+from services.billing.restore.invoices import DUMPED_AT, is_restore_unconfirmed, read_last_number
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
 from services.billing.tables import counters
 from shared.database import Clock, read_transaction, write_transaction

@@ -36,19 +36,21 @@ from services.billing.credits.holds.unconfirmed import mark_unchecked
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.restored_events import book_restored_events, restore_decline
-from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
-from services.billing.restore.history import note_backdated, note_restore
+from services.billing.restore.history import note_backdated
+from services.billing.restore.hold import WAITING, begin_restore
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
     find_settled_by,
     finish_voids,
     hold_subscription,
+    is_restore_unconfirmed,
     note_lost_document,
 )
 from services.billing.restore.transfers import restore_transfers
+from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.published import merge_by_time, store_published
@@ -99,11 +101,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
     except DatabaseBehind:
         of_subscriptions, of_credits = _read_own_events(kafka, engine)
         with write_transaction(engine) as connection:
-            note_restore(connection, clock())
-            skip_after_restore(connection, clock())
-            restore_subscription_events(connection, of_subscriptions, settings.rules)
-            lost = restore_credit_events(connection, of_credits, settings.rules)
-            ask_for_confirmation(connection, settings.rules, clock())
+            _, lost = _store_lost(connection, of_subscriptions, of_credits, settings.rules, clock())
         log.warning("billing.database.restored", credit_events=lost)
         for outbox in _OUTBOXES:
             compare_with_log(kafka, engine, outbox, clock)
@@ -128,7 +126,8 @@ def restore_database(
     dumped_at: int | None = None,
 ) -> list[str]:
     """Resynchronises the database of a stopped billing with Kafka, whichever of them was restored. Returns
-    what was done, in lines. The next document gets a number after `last_invoice`.
+    what was done, in lines. The next document gets a number after `last_invoice`; without it, invoicing
+    waits until somebody resumes it.
 
     Raises NotAligned, InvalidRequest for a `last_invoice` that is none, and like `read_topic`.
     """
@@ -137,12 +136,8 @@ def restore_database(
     with write_transaction(engine) as connection:
         settings = settings.in_zone(accepted_terms(connection).zone)
         rules = settings.rules
-        note_restore(connection, clock(), dumped_at)
-        skip_after_restore(connection, clock())
-        restored = [
-            f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
-            f"{restore_credit_events(connection, of_credits, rules)} events restored from Kafka",
-        ]
+        counts = _store_lost(connection, of_subscriptions, of_credits, rules, clock(), dumped_at)
+        restored = [f"{count} events restored from Kafka" for count in counts]
         if rules.credits_only:
             restored[0] = "billing reads what it lacks when it starts"
         report = [
@@ -151,12 +146,16 @@ def restore_database(
                 _OUTBOXES, restored, (of_subscriptions, of_credits), strict=True
             )
         ]
-        confirm_restore(connection, last_invoice)
+        accept_clock(connection)  # the age of a dump is no jump of the clock
+        if last_invoice is not None:
+            confirm_restore(connection, last_invoice)
+        if is_restore_unconfirmed(connection) and dumped_at is None:  # `garant restore` says it at its end
+            report.append(WAITING)
         held = find_held_subscriptions(connection)
+        if held and not with_chosen_issuer(connection, rules).credits_only:
+            how = "`garant subscription invoice-from` says from when"
+            report.append(f"Not invoiced until {how}: {', '.join(sorted(held))}")
     _catch_up(kafka, engine, settings, clock)
-    if held and not rules.credits_only:
-        how = "`garant subscription invoice-from` says from when"
-        report.append(f"Not invoiced until {how}: {', '.join(sorted(held))}")
     return report
 
 
@@ -168,6 +167,22 @@ def _read_own_events(
     with read_transaction(engine) as connection:
         check_consumed(kafka, connection, positions, "billing")
     return of_subscriptions, of_credits
+
+
+def _store_lost(
+    connection: Connection,
+    of_subscriptions: Sequence[PublishedEvent],
+    of_credits: Sequence[PublishedEvent],
+    rules: InvoicingRules,
+    now: Instant,
+    dumped_at: int | None = None,
+) -> tuple[int, int]:
+    """Begins a restore, and returns how many events about subscriptions and about credits it got back."""
+    begin_restore(connection, rules, now, dumped_at)
+    count = restore_subscription_events(connection, of_subscriptions, rules)
+    counts = count, restore_credit_events(connection, of_credits, rules)
+    ask_for_confirmation(connection, rules, now, dumped_at)  # only Kafka may know of Garant's first invoice
+    return counts
 
 
 def restore_subscription_events(

@@ -4,41 +4,50 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from sqlalchemy import Connection, delete, func, select
+from sqlalchemy import Connection, func, select
 
 from garant.errors import Conflict, InvalidRequest
 from garant.time import DAY, Instant
+from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
+from services.billing.customers.seller.store import current_seller, has_seller
 from services.billing.invoices.store import lock_invoices
-from services.billing.restore.invoices import DUMPED_AT, NUMBER, confirm_restore, is_restore_unconfirmed
+from services.billing.restore.history import note_restore
+from services.billing.restore.invoices import (
+    DUMPED_AT,
+    NUMBER,
+    ask_for_confirmation,
+    confirm_restore,
+    is_restore_unconfirmed,
+    read_last_number,
+)
 from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
-from services.billing.tables import BILLING_DATABASE, counters, subscriptions, unconfirmed_restores
+from services.billing.tables import BILLING_DATABASE, counters, subscriptions
 from shared.calendar import local_date
-from shared.database import insert_missing, write_transaction
+from shared.database import write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
+
+WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
+"""What the commands that restore billing say about the hold."""
+
+
+def begin_restore(
+    connection: Connection, rules: InvoicingRules, now: Instant, dumped_at: int | None = None
+) -> None:
+    """Does all that follows from noticing a restore. Call it before the lost events are stored. Calling it
+    again for the same restore does no harm, but pauses invoicing again if somebody has resumed it."""
+    note_restore(connection, now, dumped_at)
+    skip_after_restore(connection, now)
+    ask_for_confirmation(connection, rules, now, dumped_at)
 
 
 def hold_invoicing(home: Path, dumped_at: int) -> bool:
-    """Makes a stopped billing wait. Returns False, and does nothing, where another system has issued all
-    invoices. Otherwise a void can still issue a document."""
+    """Makes a stopped billing wait. Returns False where another system has issued all invoices."""
     settings = BillingSettings()
     database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
     with database as engine, write_transaction(engine) as connection:
-        if with_chosen_issuer(connection, settings.rules).credits_only and not read_last_number(connection):
-            return False
-        insert_missing(connection, unconfirmed_restores, [{"restored_at": dumped_at}])
-        insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
-    return True
-
-
-def read_last_number(connection: Connection) -> str:
-    """The highest number that billing knows to be used, without the seller's prefix; empty if none is."""
-    years = connection.execute(select(counters).where(counters.c.name.startswith("invoices/")))
-    return max(
-        (f"{name.removeprefix('invoices/')}-{last:06d}" for name, last in years), default="", key=_order
-    )
+        return ask_for_confirmation(connection, settings.rules, Instant(dumped_at), dumped_at)
 
 
 def _order(number: str) -> list[int]:
@@ -77,5 +86,4 @@ def resume_invoicing(connection: Connection, last_number: str, rules: InvoicingR
     number = last_number and check_plausible(connection, last_number, rules, now)
     if _order(number) < _order(known := read_last_number(connection)):
         raise InvalidRequest(f"{known} has been used; give that number, or a higher one that went out")
-    connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))
     confirm_restore(connection, number or None)

@@ -13,22 +13,19 @@ from sqlalchemy import Connection, delete, func, insert, select
 from garant.errors import InvalidRequest
 from garant.events import CreditSettled
 from garant.events.billing import SettledBy
-from garant.events.codec import decode_billing_event
 from garant.time import Instant
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
-from services.billing.invoices.schedule import list_pending_invoices, next_term
-from services.billing.invoices.waiting_terms import list_waiting_terms
+from services.billing.invoices.schedule import next_term
 from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.subscriptions.state import fold_events
 from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
     IS_NOT_USAGE,
     counters,
-    credit_events,
     invoice_starts,
     invoices,
     ledger_entries,
@@ -39,7 +36,7 @@ from services.billing.tables import (
 )
 from shared.calendar import local_date
 from shared.database import insert_missing
-from shared.database.outbox_restore import advance_counter, read_counter
+from shared.database.outbox_restore import advance_counter
 
 UNCONFIRMED = (
     "the database was restored, and customers may have invoices that it lacks: confirm the last number on "
@@ -135,25 +132,25 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
     advance_counter(connection, counters, f"invoices/{number['year']}", [int(number["number"])])
 
 
-def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
-    """Stops all documents where Kafka cannot have told of every one: an invoice is due or waits after an
-    import, which may have been issued without a credit, or a void may have had its credit note."""
-    is_due = not with_chosen_issuer(connection, rules).credits_only and (
-        any(list_waiting_terms(connection)) or list_pending_invoices(connection, rules, now, limit=1)
-    )
-    if is_due or _has_lost_void(connection):  # Garant's old invoices can be voided after a switch too
-        insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
+def read_last_number(connection: Connection) -> str:
+    """The highest number that billing knows to be used, without the seller's prefix; empty if none is."""
+    years = connection.execute(select(counters).where(counters.c.name.startswith("invoices/")))
+    year, last = max(map(tuple, years), default=("", 0))
+    return year and f"{year.removeprefix('invoices/')}-{last:06d}"
 
 
-def _has_lost_void(connection: Connection) -> bool:
-    """A void that opened no credit again may still show: only its credit note takes a refund back."""
-    c = unbooked_events.c
-    same = credit_events.c.sequence == c.sequence
-    settled = select(c.settled_by, credit_events.c.event).join_from(unbooked_events, credit_events, same)
-    return any(
-        by == "void" or decode_billing_event(event.encode()).amount < 0
-        for by, event in connection.execute(settled.where(c.settled_by.in_(["void", "credit-note"]))).all()
-    )
+def ask_for_confirmation(
+    connection: Connection, rules: InvoicingRules, now: Instant, dumped_at: int | None = None
+) -> bool:
+    """Stops all documents until a person resumes them, because the database may have lost invoices, addresses
+    and bank details. Returns False, and does nothing, where another system has issued all invoices. Otherwise
+    a void can still issue a document."""
+    if with_chosen_issuer(connection, rules).credits_only and not read_last_number(connection):
+        return False
+    insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
+    if dumped_at:
+        insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
+    return True
 
 
 def is_restore_unconfirmed(connection: Connection) -> bool:
@@ -166,6 +163,5 @@ def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
     accept_clock(connection)  # the age of a dump is no jump of the clock
     if last_invoice is not None:
         skip_invoice_numbers(connection, last_invoice)
-        connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))
-    if not read_counter(connection, counters, DUMPED_AT):  # after `garant restore`, only a number will do
-        connection.execute(delete(unconfirmed_restores))
+    connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))
+    connection.execute(delete(unconfirmed_restores))

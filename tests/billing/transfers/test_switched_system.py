@@ -8,14 +8,12 @@ from msgspec import structs
 from services.billing import metrics
 from services.billing.api import build_api
 from services.billing.app import issue_and_update_gauges
-from services.billing.restore.database import restore_credit_events
-from services.billing.restore.hold import hold_invoicing
-from services.billing.restore.invoices import ask_for_confirmation, is_restore_unconfirmed
+from services.billing.restore.hold import begin_restore, hold_invoicing
+from services.billing.restore.invoices import is_restore_unconfirmed
 from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from tests.billing.helper import CREDIT, credit, lines
 from tests.billing.invoices.test_final_invoices import raise_and_cancel
-from tests.billing.restores import Restorable
 from tests.billing.transfers.test_credits_only import CREDITS_ONLY
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
 
@@ -108,20 +106,15 @@ def test_a_restore_asks_for_the_last_number_once_garant_has_issued_one(billing, 
     assert hold_invoicing(tmp_path, billing.clock()) is True
 
 
-def test_a_lost_void_of_an_old_invoice_stops_documents_after_a_switch(billing):
-    vendor = Restorable(billing.engine, billing.clock)
-    vendor.start()
-    vendor.book(credit("350.00"))
-    (invoice,) = vendor.issue("2025-01-01")
-    vendor.dump()
-    vendor.void(invoice.number)
-    lost = vendor.published()
-    vendor.load_dump()
-    with write_transaction(vendor.engine) as connection:
-        ask_for_confirmation(connection, CREDITS_ONLY, vendor.clock())
+def test_a_restore_stops_documents_after_a_switch_because_an_old_invoice_can_be_voided(billing):
+    billing.start()
+    with write_transaction(billing.engine) as connection:
+        begin_restore(connection, CREDITS_ONLY, billing.clock())
         assert not is_restore_unconfirmed(connection)
-        restore_credit_events(connection, lost, CREDITS_ONLY)
-        ask_for_confirmation(connection, CREDITS_ONLY, vendor.clock())
+    billing.issue("2025-01-01")
+    with write_transaction(billing.engine) as connection:
+        for _ in range(2):
+            begin_restore(connection, CREDITS_ONLY, billing.clock())
         assert is_restore_unconfirmed(connection)
 
 
