@@ -99,6 +99,7 @@ LAYERS = {
             "activity",
             "customer_import",
             "requests",
+            "restore",
             "old_paths",
         ),
     ),

@@ -8,10 +8,11 @@ from typing import Literal
 
 from garant.client.author import set_author
 from services.billing.restore import database as billing
+from services.status import restore_watch as status
 from services.support.tickets import restore_database as support
 from shared.settings import HomeSettings, KafkaSettings
 
-Service = Literal["billing", "support"]
+Service = Literal["billing", "status", "support"]
 
 
 def align_database(
@@ -28,4 +29,6 @@ def align_database(
     context.run(set_author, None)  # what is recorded again is not the work of whoever restores it
     if service == "billing":
         return "\n".join(context.run(billing.align_stopped, kafka, home, last_invoice, dumped_at))
+    if service == "status":
+        return "\n".join(status.align_stopped(home))
     return "\n".join(context.run(support.align_stopped, kafka, home))

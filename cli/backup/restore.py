@@ -58,6 +58,7 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
                 if name.startswith("GARANT_BILLING_"):  # how it aligns depends on who issues the invoices
                     os.environ.setdefault(name, settings[name])
             yield align_database(kafka, "billing", dumped_at=dumped_at)
+            align_database(kafka, "status")
             yield align_database(kafka, "support")
         yield hold_after_restore(dumped_at)
         update_settings_file(home / SETTINGS_FILE, settings)

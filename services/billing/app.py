@@ -7,7 +7,7 @@ works without Kafka too: events wait in the outbox, and invoices are issued.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
@@ -41,6 +41,7 @@ from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.database import restore_at_start
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.restore.startup_gate import StartupGate
+from services.billing.restore_watch import describe_database
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.runtime.clock_jumps import check_clock, read_clock_jump
 from services.billing.runtime.rounds import run_round
@@ -78,6 +79,7 @@ from shared.database.event_outbox import publish_outbox
 from shared.database.leader_election import leadership
 from shared.database.queues import run_queue
 from shared.kafka.connection import KafkaConnection
+from shared.restore.watch import RestoreWatch
 from shared.runtime.metrics import update_lag
 from shared.security.tokens import caller_token, service_token
 from shared.service.health import Heartbeat, check_port
@@ -137,6 +139,9 @@ async def _run(
 
     rules = _CurrentRules(engine, current)
     await asyncio.to_thread(rules.refresh)
+    restores = RestoreWatch(
+        kafka, engine, describe_database(engine, lambda: current().rules, support, clock), clock
+    )
 
     subscriber = subscribe(
         connection, engine, clock, heartbeat.busy, lambda: current().limits, topics, outages
@@ -179,6 +184,7 @@ async def _run(
 
     async def start() -> None:
         await outages.ask()  # a restored database may not know of a monitor yet
+        await restores.compared.wait()
         await gate.open_after(catch_up)
 
     async def lift_holds() -> None:
@@ -186,11 +192,16 @@ async def _run(
         await gate.wait(beat)
         await outages.run(beat)
 
+    async def email_invoices(beat: Callable[[], None], wait: Callable[[], Awaitable[None]]) -> None:
+        await restores.wait(beat)
+        await send_invoice_emails(engine, support, clock, beat, wait)
+
     api_in(terms.zone, rules.credits_only)  # ahead of the first request
     ibans = IbanWatch(engine, rules, support, status, clock)
     poller = WorkPoller(engine)
     tasks = {
         "poller": poller.run(),
+        "restores": restores.run(),
         "consumer": connection.run(start),
         "unconfirmed credits": lift_holds(),
         "terms": terms.run(),
@@ -207,7 +218,7 @@ async def _run(
     if settings.email_invoices:
         beat, email = partial(heartbeat.beat, "invoice emails"), invoice_emails.c
         wait = poller.watch(email.number, email.sent_at.is_(None), email.problem.is_(None))
-        tasks["invoice emails"] = send_invoice_emails(engine, support, clock, beat, wait)
+        tasks["invoice emails"] = email_invoices(beat, wait)
     for name, outbox in (("outbox", EVENT_OUTBOX), ("credit events", CREDIT_OUTBOX)):
         beat = partial(heartbeat.beat, name)
         wait = poller.watch(outbox.outbox_table.c.sequence, outbox.outbox_table.c.sent_at.is_(None))

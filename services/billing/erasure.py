@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -14,9 +15,12 @@ from sqlalchemy import Connection, Engine, case, func, select, update
 
 from garant.client.billing.customers import Customer
 from garant.client.erasure import ErasedBillingAddresses
-from services.billing.customers.store import put_customer
+from services.billing.customers.store import delete_customer, put_customer
+from services.billing.invoices.emails import cancel_emails
 from services.billing.stripe_sync.store import sync_transaction
 from services.billing.tables import (
+    ERASURES,
+    FORGOTTEN_CUSTOMERS,
     contact_handovers,
     customers,
     invoice_emails,
@@ -28,6 +32,7 @@ from shared.database.erasure import (
     add_tagged_addresses,
     address_pattern,
     count_mentions,
+    list_addresses,
     overwrite_free_pages,
 )
 from shared.requests.erasure import EraseAddresses
@@ -49,10 +54,7 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
             addresses = add_tagged_addresses(
                 connection, _WITH_ADDRESSES, body.addresses, body.spared_addresses
             )
-            pattern = address_pattern(addresses, is_strict=True)
-            emails = _erase_from_customers(connection, pattern, clock)
-            copies = _erase_from_stripe_copies(connection, pattern)
-            unsent = _erase_from_queues(connection, addresses, pattern)
+            emails, copies, unsent = _erase_addresses(connection, addresses, clock)
         return ErasedBillingAddresses(
             records=len(emails) + copies + unsent,
             accounts=[account for account, email in emails.items() if email in addresses],
@@ -62,6 +64,30 @@ def erasure_routes(engine: Engine, clock: Clock) -> APIRouter:
         )
 
     return routes
+
+
+def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
+    """Repeats the erasures that a restore has undone. `left` is for `Leavers.find`."""
+    with sync_transaction(engine) as connection:
+        if addresses := ERASURES.find(connection, list_addresses(connection, _WITH_ADDRESSES), among=left):
+            _erase_addresses(connection, list(addresses), clock)
+        for account in FORGOTTEN_CUSTOMERS.find(
+            connection, connection.scalars(select(customers.c.account)).all(), among=left
+        ):
+            delete_customer(connection, account)
+            cancel_emails(connection, account)
+    overwrite_free_pages(engine)
+
+
+def _erase_addresses(
+    connection: Connection, addresses: list[str], clock: Clock
+) -> tuple[dict[str, str], int, int]:
+    """Returns each changed customer's former address, and the counts of Stripe copies and queued rows."""
+    pattern = address_pattern(addresses, is_strict=True)
+    ERASURES.add(connection, addresses, clock())
+    emails = _erase_from_customers(connection, pattern, clock)
+    copies = _erase_from_stripe_copies(connection, pattern)
+    return emails, copies, _erase_from_queues(connection, addresses, pattern)
 
 
 def _without_addresses(details: dict[str, Any], pattern: str, account: str) -> dict[str, Any]:

@@ -239,6 +239,8 @@ leavers = leavers_table(metadata)
 hash_keys = hash_key_table(metadata)
 ERASURES = Leavers(leavers, hash_keys)
 """The erased email addresses, which no import or restore brings back into billing details."""
+FORGOTTEN_CUSTOMERS = Leavers(leavers, hash_keys, "account ")
+"""The accounts whose billing details were deleted, which no restore brings back."""
 
 sellers = Table(
     "sellers",

@@ -48,6 +48,7 @@ from services.status.locations.routes import location_routes
 from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
 from services.status.publishing.event_publisher import EventPublisher
+from services.status.restore_watch import describe_database
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.runtime.public_process import run_public_process, wait_for_port
 from services.status.runtime.short_collections import short_collections
@@ -87,6 +88,7 @@ from shared.database import (
     wall_clock,
 )
 from shared.locations.heard import HeardLocations
+from shared.restore.watch import RestoreWatch
 from shared.security.private_files import make_private_folder
 from shared.security.tokens import caller_token, service_token
 from shared.service.health import Heartbeat, PortTaken, check_port
@@ -262,6 +264,12 @@ async def _run(
         settings, engine, support, projection, results, locations, monitors, problems, clock
     )
     add_conditions(api, rounds.watch)
+    restores = RestoreWatch(kafka, engine, describe_database(engine, support, clock), clock)
+
+    async def notify_subscribers(beat: Callable[[], None]) -> None:
+        await restores.wait(beat)
+        await deliver_notifications(engine, support, clock, beat)
+
     forms = build_forms(engine, lambda: writer.site, clock, support=support)
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
@@ -282,7 +290,8 @@ async def _run(
         "declared targets": partial(keep_declared_targets, engine, projection),
         "texts": partial(written.run, engine, clock, writer.request_write),
         "dispatcher": partial(dispatcher.run, lambda: writer.complete_site, settings.gather_s),
-        "notifications": partial(deliver_notifications, engine, support, clock),
+        "restores": partial(despite_faults, "restores", restores.run),
+        "notifications": notify_subscribers,
         "customer posts": partial(deliver_customer_posts, engine, support, replica),
         "alerts": partial(despite_faults, "alerts", alerts.run, is_up_to_date, settings.gather_s),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),

@@ -34,6 +34,7 @@ from services.support.installation.rejections.consumer import follow_rejections
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
+from services.support.restore_watch import describe_database
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
 from services.support.tickets.restore_database import restore_at_start
@@ -49,6 +50,7 @@ from shared.database import (
 )
 from shared.database.event_outbox import publish_outbox
 from shared.kafka.connection import KafkaConnection
+from shared.restore.watch import RestoreWatch
 from shared.runtime.metrics import update_lag
 from shared.security.tokens import service_token
 from shared.service.health import Heartbeat, check_port
@@ -97,6 +99,7 @@ async def _run(
     subscriber = subscribe(connection, engine, settings, clock, heartbeat.busy)
     terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
     notices = NoticeGate(engine, partial(_catch_up_for_notices, engine, connection, subscriber, terms))
+    restores = RestoreWatch(kafka, engine, describe_database(engine, clock), clock)
 
     def ready() -> list[str]:
         email_problems = mailbox_problems(settings, mailbox, watched=may_ingest.is_set())
@@ -105,12 +108,14 @@ async def _run(
     def beat(part: str) -> Callable[[], None]:
         return lambda: heartbeat.beat(part)
 
-    def catch_up() -> None:
-        terms.catch_up()
-        restore_at_start(kafka, engine, clock)
+    async def catch_up() -> None:
+        await restores.compared.wait()  # or events and emails that are read again would reach who has left
+        await asyncio.to_thread(terms.catch_up)
+        await asyncio.to_thread(restore_at_start, kafka, engine, clock)
 
     parts: dict[str, Task] = {
-        "consumer": connection.run(partial(asyncio.to_thread, catch_up)),
+        "consumer": connection.run(catch_up),
+        "restores": restores.run(),
         "terms": terms.run(),
         "outbox": publish_outbox(
             connection,
@@ -134,7 +139,9 @@ async def _run(
     if any(desk.is_polled for desk in desks_in_use(settings)):
         parts["help desks"] = poll_help_desks(engine, settings, clock, may_ingest)
     if (relay := settings.relay()) is not None:
-        parts["delivery"] = deliver_emails(engine, relay, settings.delivery(), clock, beat("delivery"))
+        parts["delivery"] = deliver_emails(
+            engine, relay, settings.delivery(), clock, beat("delivery"), restores
+        )
     api = build_api(engine, settings, token, clock, heartbeat.stuck, ready, mailbox)
     for problem in mailbox_problems(settings, mailbox, watched=False):
         log.warning("support.problem", problem=problem)

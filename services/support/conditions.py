@@ -20,7 +20,7 @@ from services.support.gauges import select_oldest_waiting
 from services.support.help_desks.organizations import count_unmatched
 from services.support.help_desks.polling import list_polls
 from services.support.inbox.watch_mailbox import mailbox_problems
-from services.support.installation.backups.review import BACKED_UP_AT, are_links_paused
+from services.support.installation.backups.review import BACKED_UP_AT, is_review_open
 from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
 from services.support.tables import backup_failures, counters, messages, outgoing_emails, staff, tickets
@@ -68,7 +68,7 @@ def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
         yield "backup_old", ConditionCase(value=backed_up_at / SECOND, is_pending=failure is not None)
     elif not backed_up_at and os.environ.get("GARANT_BACKUP_TARGET"):
         yield "backup_missing", ConditionCase(is_pending=failure is not None)
-    if are_links_paused(connection, for_staff=True):
+    if is_review_open(connection):
         yield "restore_unreviewed", ConditionCase()
 
 

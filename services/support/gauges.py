@@ -13,7 +13,7 @@ from garant.client.support.rejections import RejectionKind
 from garant.time import Instant, seconds_since
 from services.support import metrics
 from services.support.email.reading.severity import SEVERITIES
-from services.support.email.sending.sending_limits import BULK
+from services.support.email.sending.sending_limits import BULK, is_held
 from services.support.help_desks.polling import list_polls
 from services.support.mail_servers.options import NO_LIMITS, SendingLimits
 from services.support.settings import SupportSettings
@@ -65,7 +65,7 @@ def _count_emails(connection: Connection, now: Instant, limits: SendingLimits) -
 def select_oldest_waiting(limits: SendingLimits) -> Select[Any]:
     """The query for the time (ms) since which the oldest email has waited for the mail relay."""
     c = outgoing_emails.c
-    oldest = select(func.min(c.created_at)).where(c.state == "waiting")
+    oldest = select(func.min(c.created_at)).where(c.state == "waiting", ~is_held())
     if limits != NO_LIMITS:  # bulk email that only waits for its turn must wake nobody
         oldest = oldest.where(c.purpose.not_in(BULK) | c.reason.is_not(None))
     return oldest

@@ -9,7 +9,7 @@ from prometheus_client import CollectorRegistry, Counter, Gauge
 from garant.client.support.inbox import MessageState
 from garant.client.support.outbox import DeliveryState
 from services.support.tables import PENDING
-from shared.runtime.metrics import register_process_metrics
+from shared.runtime.metrics import register_leavers_gauge, register_process_metrics
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 
 AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]
@@ -20,6 +20,7 @@ QUOTA_USED = ("left", "warned", "used-up")
 
 REGISTRY = CollectorRegistry()
 register_process_metrics(REGISTRY, "support")
+LEAVERS_UNPROTECTED = register_leavers_gauge(REGISTRY)
 
 
 def _counter(name: str, description: str, *labels: str) -> Counter:

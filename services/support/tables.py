@@ -133,9 +133,9 @@ addresses = Table(
 leavers = leavers_table(metadata)
 hash_keys = hash_key_table(metadata)
 OPT_OUTS = Leavers(leavers, hash_keys)
-"""The addresses whose owners want no emails about incidents, whether they are contacts or not."""
+"""The people who want no emails about incidents: by address and, if they are contacts, by id."""
 ERASURES = Leavers(leavers, hash_keys, "erased ")
-"""The addresses and contact ids of erased people, and the content digests of erased emails."""
+"""What was erased: people by address and by id, customers as "account ID", and emails by content digest."""
 
 customer_domains = Table(
     "customer_domains",

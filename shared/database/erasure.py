@@ -39,6 +39,12 @@ def add_tagged_addresses(
     return sorted(addresses | tagged - {address.lower() for address in spared})
 
 
+def list_addresses(connection: Connection, columns: Iterable[Column[str]]) -> set[str]:
+    """Every email address in the columns, in lower case."""
+    texts = (text for one in columns for text in connection.scalars(select(one).where(one.contains("@"))))
+    return {found for text in texts for found in re.findall(rf"{_LOCAL}+@[\w.-]*\w", text.lower())}
+
+
 def count_mentions(engine: Engine, tables: Iterable[Table], addresses: Collection[str]) -> dict[str, int]:
     """How many rows of each table have one of the addresses in a text; without the tables that have none."""
     counts = {}

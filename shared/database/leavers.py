@@ -1,11 +1,11 @@
 """The people who have left: who was erased, or wants no more emails. Only keyed hashes of them are kept.
 
-Each service has its own list and key. `restore_watch.py` keeps a copy of the lists on Kafka.
+Each service has its own list and key. `shared.restore.watch` keeps a copy of the lists on Kafka.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
 from sqlalchemy import BigInteger, Boolean, Column, Connection, Index, MetaData, String, Table, false, select
@@ -39,31 +39,30 @@ class Leavers(Struct, frozen=True):
 
     def add(self, connection: Connection, names: Iterable[str], at: int) -> None:
         """Records that these people have left at `at` (ms)."""
-        self._write(connection, self._hash(connection, names), at, has_returned=False)
+        self._write(connection, names, at, has_returned=False)
 
     def cancel(self, connection: Connection, names: Iterable[str], at: int) -> None:
         """Records that those of these people who had left have come back."""
-        left = self.find(connection, names)
-        self._write(connection, self._hash(connection, left), at, has_returned=True)
+        self._write(connection, self.find(connection, names), at, has_returned=True)
 
-    def find(self, connection: Connection, names: Iterable[str]) -> dict[str, int]:
-        """When (ms) each of these people left, without those who have not left or have come back."""
-        c, names = self.table.c, set(names)
+    def find(
+        self, connection: Connection, names: Iterable[str], among: Mapping[str, int] | None = None
+    ) -> dict[str, int]:
+        """When (ms) each of these people left, without those who have not left or have come back. `among`
+        has times by digest, and is searched instead of the table."""
+        c, digests = self.table.c, self._hash(connection, names)
+        if among is None:
+            left = select(c.digest, c.at).where(~c.has_returned)
+            among = {row.digest: row.at for row in select_in(connection, left, c.digest, digests.values())}
+        return {name: among[digest] for name, digest in digests.items() if digest in among}
+
+    def _hash(self, connection: Connection, names: Iterable[str]) -> dict[str, str]:
         hash_name = load_hasher(connection, self.keys)
-        digests = {name: hash_name(self.prefix + name) for name in names}
-        rows = select_in(
-            connection, select(c.digest, c.at).where(~c.has_returned), c.digest, digests.values()
-        )
-        left = {row.digest: row.at for row in rows}
-        return {name: left[digest] for name, digest in digests.items() if digest in left}
+        return {name: hash_name(self.prefix + name) for name in names}
 
-    def _hash(self, connection: Connection, names: Iterable[str]) -> list[str]:
-        hash_name = load_hasher(connection, self.keys)
-        return sorted({hash_name(self.prefix + name) for name in names})
-
-    def _write(self, connection: Connection, digests: list[str], at: int, *, has_returned: bool) -> None:
+    def _write(self, connection: Connection, names: Iterable[str], at: int, *, has_returned: bool) -> None:
         # After a restore the later of two versions of a row wins, so its time grows whatever the clock says.
-        c = self.table.c
+        c, digests = self.table.c, sorted(set(self._hash(connection, names).values()))
         before = {row.digest: row.at for row in select_in(connection, select(self.table), c.digest, digests)}
         same = {"has_returned": has_returned, "is_published": False}
         rows = [{"digest": one, "at": max(at, before.get(one, -1) + 1), **same} for one in digests]

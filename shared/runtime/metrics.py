@@ -47,6 +47,12 @@ def register_process_metrics(registry: CollectorRegistry, component: str, **labe
         ProcessCollector(registry=registry)
 
 
+def register_leavers_gauge(registry: CollectorRegistry) -> Gauge:
+    """Adds `garant_leavers_unprotected`, for a service that keeps a list of the people who have left."""
+    what = "1 while Kafka refuses restore.leavers, so that a restore would bring back people who have left."
+    return Gauge("garant_leavers_unprotected", what, registry=registry)
+
+
 def _disk_used() -> float:
     home = HomeSettings().home.absolute()
     disk = disk_usage(next(folder for folder in (home, *home.parents) if folder.exists()))

@@ -35,6 +35,7 @@ BETWEEN_SERVICES = {
     *("POST /statement-emails", "POST /statement-corrections", "POST /credit-emails", "PUT /staff/{}"),
     *("POST /notifications/customers", "POST /notifications/opt-outs", "DELETE /incident-emails/{}"),
     *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups", "POST /backups/failure"),
+    "POST /backups/review",
     "PUT /outages",
     "PUT /customer-names",
 }
@@ -65,6 +66,7 @@ def test_every_changing_route_and_event_has_an_action_in_every_language():
             *ACTIONS.values(),
             "seller.iban_changed",
             "seller.instructions_changed",
+            "restore.noticed",
             "ticket.lost",
             "contact.signed_in",
         }
@@ -120,11 +122,11 @@ def test_a_customers_changes_include_those_of_its_targets(engines):
 def test_neither_addresses_nor_dry_runs_are_recorded(engines):
     SUPPORT.delete("/senders/emilie@example.ch")
     SUPPORT.post("/quarantine/discard", {"sender": "emilie@example.ch", "reason": "emilie has left"})
-    contacts = [{"account": "A-1", "address": "emilie@example.ch"}]
+    contacts = [{"account": "A-1", "address": "zoe@example.ch"}]
     for dry_run in (True, False, False):
         SUPPORT.post("/contact-imports", {"contacts": contacts, "dry_run": dry_run})
     assert len(listed()) == 3
-    assert "emilie" not in garant("activity --json")
+    assert "emilie" not in (logged := garant("activity --json")) and "zoe" not in logged
 
 
 def test_an_auditor_sees_changes_and_which_service_is_missing(engines, tmp_path, monkeypatch):

@@ -27,7 +27,7 @@ from services.billing.customers.vat import rate_on
 from services.billing.invoices.api import document_routes
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import accept_no_address, cancel_emails
-from services.billing.tables import BRANDS, customers
+from services.billing.tables import BRANDS, ERASURES, FORGOTTEN_CUSTOMERS, customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
 from shared.database.long_lists import select_json
@@ -94,6 +94,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
         with write_transaction(engine) as connection:
             body = _keep_address(connection, account, body)
             put_customer(connection, account, body, clock)
+            ERASURES.cancel(connection, [body.email], clock())
             if not body.email:
                 accept_no_address(connection, account)
         details = body.model_dump()
@@ -111,6 +112,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
         the emails with the invoices: erase them there, too."""
         with write_transaction(engine) as connection:
             delete_customer(connection, account)
+            FORGOTTEN_CUSTOMERS.add(connection, [account], clock())
             cancel_emails(connection, account)
         return Response(status_code=204)
 

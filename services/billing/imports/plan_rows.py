@@ -26,7 +26,7 @@ from services.billing.subscriptions.products import read_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.tables import customers, invoice_starts
+from services.billing.tables import ERASURES, customers, invoice_starts
 from shared.calendar import term_of
 from shared.customer_import.findings import MESSAGES, finding
 from shared.customer_import.report import Change, Price, RowResult
@@ -75,6 +75,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     versions, products = accepted_terms(connection), read_products(connection, ids)
     results = [RowResult(0, row.subscription, row.account or "") for row in rows]
     by_account = defaultdict[str, list[RowPlan]](list)
+    erased = ERASURES.find(connection, {row.customer.get("email", "") for row in rows})
     for row, result in zip(rows, results, strict=True):
         current = known.get(row.subscription)
         row = _fill_targets(row, current, today)
@@ -89,6 +90,11 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             if row.product is not None and row.product != (named := products.get(row.subscription, "")):
                 result.changes.append(Change("product", named, row.product))
             _check_country(plan)
+            if plan.row.customer.get("email") in erased:
+                _warn(plan, "email", "erased", "it was erased, and is not stored again")
+                plan.row = plan.row.model_copy(
+                    update={"customer": {k: v for k, v in plan.row.customer.items() if k != "email"}}
+                )
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
             _check_sla_plans(plan, current, versions)

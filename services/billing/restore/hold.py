@@ -23,10 +23,11 @@ from services.billing.restore.invoices import (
 )
 from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
-from services.billing.tables import BILLING_DATABASE, counters, subscriptions
+from services.billing.tables import BILLING_DATABASE, counters, metadata, subscriptions
 from shared.calendar import local_date
 from shared.database import write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
+from shared.restore.notes import note_restored
 
 WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
 """What the commands that restore billing say about the hold."""
@@ -38,6 +39,7 @@ def begin_restore(
     """Does all that follows from noticing a restore. Call it before the lost events are stored. Calling it
     again for the same restore does no harm, but pauses invoicing again if somebody has resumed it."""
     note_restore(connection, now, dumped_at)
+    note_restored(connection, metadata, "billing", now)
     skip_after_restore(connection, now)
     ask_for_confirmation(connection, rules, now, dumped_at)
 

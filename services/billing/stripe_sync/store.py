@@ -9,12 +9,13 @@ from datetime import date
 from typing import Any
 
 from msgspec import json
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, func, or_, select, update
 
 from garant.client.billing.stripe_sync import ProductSla, StripeSync
 from garant.time import SECOND
 from services.billing.stripe_sync.history import History, find_first_change, list_phases
-from services.billing.tables import stripe_products, stripe_subscriptions, stripe_sync
+from services.billing.tables import ERASURES, stripe_products, stripe_subscriptions, stripe_sync
 from shared.calendar import local_date
 from shared.database import lock_name, upsert_all, write_transaction
 
@@ -80,7 +81,13 @@ def store_histories(connection: Connection, histories: Sequence[History], zone: 
     """Each that has changed is pending from the first date on which it differs."""
     query = select(stripe_subscriptions).where(_c.subscription.in_([one.id for one in histories]))
     stored, rows = {row.subscription: row for row in connection.execute(query)}, []
+    erased = ERASURES.find(connection, {one.customer.get("email", "") for one in histories})
     for history in histories:
+        if (address := history.customer.get("email", "")) in erased:  # Stripe still has it
+            left = {
+                field: text for field, text in history.customer.items() if text not in (address, address[:70])
+            }
+            history = replace(history, customer={"name": history.account[:70]} | left)
         since = date.min
         if row := stored.get(history.id):
             if (before := decode_history(row.history)) == history:

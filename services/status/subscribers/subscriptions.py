@@ -164,14 +164,13 @@ def apply_opt_outs(connection: Connection, opt_outs: Mapping[str, int], now: Ins
     FORMER_SUBSCRIBERS.add(connection, opt_outs.keys() - staying - known.keys(), now)
 
 
-def forget_former_subscribers(connection: Connection, now: Instant) -> None:
-    """Deletes the subscribers and requests of people who have left, which a restore has brought back."""
+def forget_former_subscribers(connection: Connection, left: Mapping[str, int], now: Instant) -> None:
+    """Deletes the subscribers and requests that a restore has brought back. `left` is for `Leavers.find`."""
     lock_name(connection, _IMPORT_LOCK)
     s, r = subscribers.c, subscription_requests.c
     latest = dict(connection.execute(select(r.address, r.requested_at).order_by(r.requested_at)).all())
-    for address, at in connection.execute(select(s.address, func.coalesce(s.signed_up_at, 0))):
-        latest[address] = at
-    for address, left_at in FORMER_SUBSCRIBERS.find(connection, latest).items():
+    latest.update(connection.execute(select(s.address, func.coalesce(s.signed_up_at, 0))).all())
+    for address, left_at in FORMER_SUBSCRIBERS.find(connection, latest, among=left).items():
         if latest[address] < left_at:
             _forget_address(connection, address, now)
 

@@ -14,8 +14,11 @@ from garant.client.support.contacts import Contact
 from garant.email_address import InvalidAddress, normalize_address
 from garant.errors import Conflict, InvalidRequest, NotFound
 from services.support.contacts.opt_outs import record_opt_out
+from services.support.email.sending.outbox import cancel_waiting
+from services.support.email.sending.sending_limits import is_held
+from services.support.installation.backups.review import are_links_paused
 from services.support.installation.sign_in.sessions import end_access
-from services.support.tables import addresses, contacts
+from services.support.tables import ERASURES, OPT_OUTS, addresses, contacts, outgoing_emails
 from shared.database import Clock, lock_name, upsert
 from shared.database.long_lists import in_parts
 
@@ -25,7 +28,7 @@ IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
 
 def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_opt_out: bool = False) -> bool:
     """Make the contact what `wanted` says, addresses and all; returns whether it is new. With
-    `keep_opt_out`, `incident_emails` stays as it is.
+    `keep_opt_out`, `incident_emails` stays as it is. Unlike an import, this brings back an erased address.
 
     Raises InvalidRequest for an invalid address; Conflict for an address of another contact, for a contact of
     another account, and for one who was erased.
@@ -57,6 +60,10 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_o
         "former_addresses": _former_addresses(connection, contact, existing),
         "author": current_author(),
     }
+    names = [contact.contact, *contact.addresses]
+    if existing is None and are_links_paused(connection, for_staff=True) and OPT_OUTS.find(connection, names):
+        # Staff are entering a contact again whom a restore has lost, and cannot know of the opt-out.
+        contact, keep_opt_out = replace(contact, incident_emails=False), False
     if not keep_opt_out:
         row["incident_emails"] = contact.incident_emails
     upsert(connection, contacts, row)
@@ -66,6 +73,9 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_o
         connection.execute(insert(addresses).values(address=address, contact=contact.contact, place=place))
     if not (keep_opt_out or contact.incident_emails) and (existing is None or existing.incident_emails):
         record_opt_out(connection, contact.contact, clock())
+    ERASURES.cancel(connection, names, clock())
+    if row.get("incident_emails", existing is None or existing.incident_emails):
+        OPT_OUTS.cancel(connection, names, clock())
     if existing is not None:
         end_access(connection, contact.contact, contact.addresses if existing.removed_at is None else ())
     return existing is None
@@ -84,6 +94,9 @@ def remove_contact(connection: Connection, contact: str, clock: Clock) -> None:
     lock_name(connection, "contacts")
     get_contact(connection, contact)
     end_access(connection, contact)
+    cancel_waiting(
+        connection, outgoing_emails.c.contact == contact, is_held(), reason="the contact was removed"
+    )
     removed = {"removed_at": clock(), "author": current_author()}
     connection.execute(update(contacts).where(contacts.c.contact == contact).values(removed))
 

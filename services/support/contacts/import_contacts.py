@@ -13,7 +13,7 @@ from garant.client.author import current_author
 from garant.client.support.contacts import ContactOutcome, ImportedContacts
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.contacts.opt_outs import find_earlier_opt_outs
-from services.support.tables import PENDING, addresses, contacts, notifications
+from services.support.tables import ERASURES, PENDING, addresses, contacts, notifications
 from shared.database import Clock, lock_name
 from shared.database.long_lists import in_parts, select_in
 from shared.requests.support.contacts import ImportContacts, ImportedContact
@@ -50,9 +50,12 @@ def _compare(
     for account, contact in select_in(connection, present, contacts.c.account, accounts):
         others[account] += contact not in named
     first_account, outcomes = dict[str, str](), list[ContactOutcome]()
+    erased = ERASURES.find(connection, {one.address for one in wanted} - owners.keys())
     for one in wanted:
         owner, kinds = owners.get(one.address), list[str]()
-        if owner is None or (owner.removed_at is not None and owner.account != one.account):
+        if one.address in erased:
+            outcome, account, name = "removed", one.account, ""
+        elif owner is None or (owner.removed_at is not None and owner.account != one.account):
             account, name = first_account.setdefault(one.address, one.account), ""
             outcome, kinds = ("new", waiting[account]) if account == one.account else ("taken", [])
         elif owner.account != one.account:

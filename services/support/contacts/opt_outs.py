@@ -23,6 +23,7 @@ def record_opt_out(connection: Connection, contact: str, now: int) -> None:
         update(contacts).filter_by(contact=contact).values(incident_emails=False, opted_out_at=now)
     )
     own_addresses = select(addresses.c.address).filter_by(contact=contact)
+    OPT_OUTS.add(connection, [contact, *connection.scalars(own_addresses)], now)
     is_theirs = (_emails.contact == contact) | func.lower(_emails.recipient).in_(own_addresses)
     unwanted = is_theirs & _emails.purpose.in_(TO_SUBSCRIBERS)
     cancel_waiting(connection, unwanted, reason="the contact opted out")

@@ -71,7 +71,7 @@ def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
     @routes.delete("/{message}")
     def erase(message: MessageNumber) -> ErasedMessage:
         """Erase what an email says and who wrote it; that there was one stays."""
-        return ErasedMessage(message=message, left_on_disk=not erase_message(engine, message))
+        return ErasedMessage(message=message, left_on_disk=not erase_message(engine, message, clock))
 
     return routes
 

@@ -26,7 +26,7 @@ from garant.client.support.staff import TicketEmails
 from garant.client.support.staff_alerts import StaffAlert
 from garant.errors import NotFound
 from services.support.contacts.opt_outs import opt_out_subscriber, read_opt_outs
-from services.support.email.sending.outbox import cancel_waiting, erase_statements
+from services.support.email.sending.outbox import cancel_waiting
 from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
 from services.support.notifications.customer_names import store_customer_names
 from services.support.notifications.incident_emails import (
@@ -36,6 +36,7 @@ from services.support.notifications.incident_emails import (
     read_incident_emails,
 )
 from services.support.notifications.invoice_emails import (
+    erase_customer_emails,
     invoice_recipient,
     list_deliveries,
     queue_invoice_email,
@@ -46,7 +47,7 @@ from services.support.notifications.recipients import list_ticket_emails, switch
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails, tickets
+from services.support.tables import ERASURES, outgoing_emails, tickets
 from services.support.tickets.customer_thread import read_own_subjects
 from services.support.tickets.people.erase_contact import erase_emails
 from shared.database import Clock, read_transaction, write_transaction
@@ -184,10 +185,9 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
     def erase_invoices(account: Annotated[str, Path(pattern=ID)]) -> ErasedEmails:
         """Erase address and text of every email with an invoice to an account; those that wait are not sent.
         What stays says when each was sent. The text of its statements is erased, too."""
-        contact = invoice_recipient(account)
         with write_transaction(engine) as connection:
-            erase_statements(connection, [account])
-            return ErasedEmails(contact=contact, emails=erase_emails(connection, contact))
+            count = erase_customer_emails(connection, account, clock())
+        return ErasedEmails(contact=invoice_recipient(account), emails=count)
 
     @routes.get("/notifications/pending")
     def pending(limit: Annotated[int, Query(ge=1, le=1_000)] = 100) -> list[PendingNotification]:
@@ -205,6 +205,8 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         with write_transaction(engine) as connection:
             if opted_out:
                 opt_out_subscriber(connection, contact, clock())
+            if subscriber.startswith("s"):  # the others only asked to subscribe, which anybody can do
+                ERASURES.add(connection, [contact], clock())
             return ErasedEmails(contact=contact, emails=erase_emails(connection, contact))
 
     return routes

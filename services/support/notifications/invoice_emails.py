@@ -10,13 +10,14 @@ from sqlalchemy import ColumnElement, Connection, or_, select, update
 
 from garant.client.support.contacts import Recipient
 from garant.client.support.notifications import InvoiceEmailDelivery, InvoiceEmailState
-from services.support.email.sending.outbox import UNDELIVERED, get_email, queue_email
+from services.support.email.sending.outbox import UNDELIVERED, erase_statements, get_email, queue_email
 from services.support.email.writing.compose_email import AttachedFile
 from services.support.email.writing.render_email import render_email
 from services.support.email.writing.write_email import vendor_values, write_email
 from services.support.installation.profile.store import apply_profile
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails
+from services.support.tables import ERASURES, outgoing_emails
+from services.support.tickets.people.erase_contact import erase_emails
 from shared.clock import Clock
 from shared.requests.support.invoice_email import InvoiceEmail
 
@@ -88,3 +89,10 @@ def _has_document(number: str) -> ColumnElement[bool]:
 def invoice_recipient(account: str) -> str:
     """The id in the outbox of whoever gets an account's invoices; by it their emails can be erased."""
     return f"invoices-{account}"[:200]  # the width of the column `contact`
+
+
+def erase_customer_emails(connection: Connection, account: str, now: int) -> int:
+    """Erase a customer's invoice emails, and the text of its statements; returns how many emails."""
+    ERASURES.add(connection, [f"account {account}"], now)
+    erase_statements(connection, [account])
+    return erase_emails(connection, invoice_recipient(account))

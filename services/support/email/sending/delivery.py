@@ -25,6 +25,7 @@ from services.support.tables import outgoing_emails
 from shared.database import SENDING, Clock
 from shared.database.leader_election import Leadership, leadership
 from shared.database.queues import back_off, rest_until_work, run_queue, take_results
+from shared.restore.watch import RestoreWatch
 from shared.runtime.failpoints import failpoint
 
 log = structlog.get_logger()
@@ -48,11 +49,19 @@ async def deliver_emails(
     options: DeliveryOptions,
     clock: Clock,
     progress: Callable[[], None] = lambda: None,
+    restores: RestoreWatch | None = None,
 ) -> None:
     """Deliver emails until cancelled; of several instances on one PostgreSQL database one does.
 
     `progress` is called in each round, for the liveness check. Raises what the database raises.
+
+    A restored database may hold emails to people who have left since. So nothing is sent before `restores`
+    has tried to find that out. While Kafka is away, only new bulk emails go out, and after a known
+    restore none.
     """
+    started_at = clock()
+    if restores is not None:
+        await restores.tried.wait()
     relay = replace(relay, tokens=keep_refresh_token(relay.tokens, engine))
     async with leadership(engine, SENDING, options.poll_s, progress) as leader:
         connections = [SmtpConnection(relay) for _ in range(options.connections)]
@@ -76,7 +85,12 @@ async def deliver_emails(
             in_progress = [email for email, _ in sending.values()]
             # One connection stays free of bulk email, which a relay may take minutes to accept.
             bulk_limit = max(1, len(connections) - 1) - len(sending)
-            due = await leader.run(select_due_emails, clock(), limit, in_progress, options.limits, bulk_limit)
+            held_until = 0
+            if restores is not None and not restores.compared.is_set():
+                held_until, bulk_limit = started_at, 0 if restores.is_restored else bulk_limit
+            due = await leader.run(
+                select_due_emails, clock(), limit, in_progress, options.limits, bulk_limit, held_until
+            )
             for email in due:
                 connection = idle.pop()
                 sending[asyncio.create_task(_send(connection, email, options))] = (email.id, connection)

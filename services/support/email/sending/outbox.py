@@ -26,7 +26,13 @@ from services.support.email.sending.packed_emails import (
     unpack_dependants,
     unpack_emails,
 )
-from services.support.email.sending.sending_limits import AUTOMATIC, BULK, BULK_ORDER, fit_into_budget
+from services.support.email.sending.sending_limits import (
+    AUTOMATIC,
+    BULK,
+    BULK_ORDER,
+    fit_into_budget,
+    is_held,
+)
 from services.support.email.sending.smtp_client import Accepted, Deferred, Refused, SmtpResult
 from services.support.email.writing.brand_email import brand_email, read_brand
 from services.support.email.writing.compose_email import Email, compose_email
@@ -143,10 +149,12 @@ def select_due_emails(
     in_progress: Collection[str],
     limits: SendingLimits = NO_LIMITS,
     bulk_limit: int | None = None,
+    held_until: int = 0,
 ) -> list[DueEmail]:
     """The next emails to give to the relay, without those that are `in_progress`. Bulk emails come last: as
-    far as `limits` allow, and only until `bulk_limit` emails are chosen in all."""
-    due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress))
+    far as `limits` allow, and only until `bulk_limit` emails are chosen in all. Those from before a
+    restore that awaits review stay, and so do those that were written up to `held_until` (ms)."""
+    due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress, held_until))
     chosen = [row.id for row in due if row.purpose not in BULK][:limit]
     most = limit if bulk_limit is None else min(limit, bulk_limit)
     for purposes in BULK_ORDER:
@@ -159,14 +167,14 @@ def select_due_emails(
 
 
 def _find_first_of_each_purpose(
-    connection: Connection, now: Instant, limit: int, in_progress: Collection[str]
+    connection: Connection, now: Instant, limit: int, in_progress: Collection[str], held_until: int
 ) -> Iterator[Row[Any, Any, Any]]:
     """Time, id and purpose of the first due emails of each purpose. It steps through the index from one
     purpose to the next, so that a long queue takes no longer than a short one."""
     due = (
         select(_columns.next_attempt_at, _columns.id, _columns.purpose)
         .where(_columns.state == "waiting", is_due(outgoing_emails, now), _columns.id.not_in(in_progress))
-        .where(~_WOULD_OVERTAKE)
+        .where(~is_held(held_until), ~_WOULD_OVERTAKE)
         .order_by(_columns.purpose, _columns.next_attempt_at, _columns.id)
         .limit(limit)
     )

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import ColumnElement, Connection, func, select
 
 from garant.time import DAY, MINUTE
 from services.support.mail_servers.options import SendingLimits
-from services.support.tables import outgoing_emails
+from services.support.tables import counters, outgoing_emails
 
 _DOCUMENTS = ("invoice", "credit-note", "terms")
 _REPORTS = ("statement", "credit")
@@ -24,12 +24,21 @@ CONFIRMATIONS = ("status-confirm",)
 BULK_ORDER = (_DOCUMENTS, _BY_STAFF, _REPORTS, AUTOMATIC, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
+HELD_UNTIL = "restore.held_until"
+"""The counter with the time of the last restore, while its review is open."""
 
 _c = outgoing_emails.c
 
 _BULK_PERCENT = 75
 _AUTOMATIC_PERCENT = 25  # a part of the bulk share, so the rest is left however much components flap
 _CONFIRMATION_PERCENT = 5
+
+
+def is_held(also_until: int = 0) -> ColumnElement[bool]:
+    """The condition of the bulk emails that wait for the review of a restore, or were written up to
+    `also_until` (ms)."""
+    until = select(counters.c.last).filter_by(name=HELD_UNTIL).scalar_subquery()
+    return _c.purpose.in_(BULK) & ((_c.created_at <= func.coalesce(until, 0)) | (_c.created_at <= also_until))
 
 
 def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:

@@ -8,10 +8,11 @@ from fastapi import APIRouter, Body, Response
 from sqlalchemy import Engine, delete
 
 from garant.client.support.backups import BackupState
-from services.support.installation.backups.review import BACKED_UP_AT, read_review
+from services.support.installation.backups.review import BACKED_UP_AT, add_to_review, end_review, read_review
 from services.support.tables import backup_failures, counters
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.database.outbox_restore import read_counter
+from shared.requests.support.backups import RestoreReport
 from shared.web.api import Text
 
 
@@ -39,10 +40,17 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
             connection.execute(delete(backup_failures))
             upsert(connection, backup_failures, {"at": clock(), "reason": reason})
 
+    @routes.post("/backups/review", status_code=204, response_class=Response)
+    def report_restore(body: RestoreReport) -> None:
+        """Open the review, because a service has noticed that its database was restored."""
+        with write_transaction(engine) as connection:
+            add_to_review(connection, body)
+
     @routes.delete("/backups/review", status_code=204, response_class=Response)
     def confirm_review() -> None:
-        """Confirm that the changes since the dump were repeated. Sign-in links are emailed again."""
+        """Confirm that the changes since the dump were repeated. Sign-in links and the waiting bulk
+        emails are sent."""
         with write_transaction(engine) as connection:
-            connection.execute(delete(counters).where(counters.c.name.startswith("restore.")))
+            end_review(connection)
 
     return routes

@@ -1,45 +1,78 @@
-"""The review after a restore: people who were removed since the dump are back, and no backup knows who."""
+"""The one review after a restore, of whichever database. Its state is in the counters "restore.*".
+
+While it is open, the bulk emails from before the restore wait. If support's own database was restored, people
+who were removed since the dump are back, so sign-in links wait too.
+"""
 
 from __future__ import annotations
 
-from sqlalchemy import Connection, delete, func, select
+from sqlalchemy import Connection, delete, exists, func, select
 
 from garant.client.support.backups import RestoreReview
+from services.support.email.sending.outbox import cancel_waiting
+from services.support.email.sending.sending_limits import HELD_UNTIL, is_held
 from services.support.tables import (
     activity,
     backup_failures,
     counters,
+    metadata,
+    outgoing_emails,
     portal_sessions,
     sign_in_links,
     staff_links,
     staff_sessions,
 )
 from shared.activity.store import activity_row
-from shared.database import insert_missing, lock_name
-from shared.database.outbox_restore import read_counter
+from shared.database import insert_missing, lock_name, upsert
+from shared.database.outbox_restore import advance_counter, read_counter
+from shared.requests.support.backups import RestoreReport
+from shared.restore.notes import note_restored
 
 BACKED_UP_AT, RESTORED_AT, _CHANGED_AT = "backed_up_at", "restore.at", "restore.changed_at"
 DUMPED_AT = "restore.dumped_at"
 """Counters that hold instants. Only `garant restore` sets the last one, which pauses customers' links."""
+_DATABASE = "restore.database."
+"""Followed by the service of a restored database. The counter is 1 if Kafka is known to be intact, else 0."""
 
 
 def start_review(connection: Connection, now: int) -> None:
-    """Ends all sessions and links. A review that is open already keeps its times."""
+    """Opens the review for support's own database, and ends all sessions and links."""
     lock_name(connection, "contacts")
     for table in (sign_in_links, portal_sessions, staff_links, staff_sessions, backup_failures):
         connection.execute(delete(table))
     connection.execute(delete(counters).where(counters.c.name == BACKED_UP_AT))  # it was the old server's
-    times = {RESTORED_AT: now, _CHANGED_AT: connection.scalar(select(func.max(activity.c.at))) or 0}
-    insert_missing(connection, counters, [{"name": name, "last": at} for name, at in times.items()])
+    insert_missing(connection, counters, [{"name": RESTORED_AT, "last": now}])
+    add_to_review(connection, note_restored(connection, metadata, "support", now))
+
+
+def add_to_review(connection: Connection, report: RestoreReport) -> None:
+    """Opens the review for a restored database, or adds the database to the open review."""
+    upsert(connection, counters, {"name": _DATABASE + report.database, "last": int(report.is_kafka_intact)})
+    advance_counter(connection, counters, HELD_UNTIL, [report.restored_at])
+    upsert(connection, counters, {"name": _CHANGED_AT, "last": report.since}, counters.c.last > report.since)
+
+
+def end_review(connection: Connection) -> None:
+    """Lets the waiting emails go, except those about an incident whose recipient has had later news of it."""
+    c, later = outgoing_emails.c, outgoing_emails.alias().c
+    is_later = later.recipient == c.recipient, later.incident == c.incident, later.created_at > c.created_at
+    is_outdated = exists().where(*is_later, later.state != "cancelled")
+    cancel_waiting(connection, is_held(), is_outdated, reason="outdated by a later email")
+    connection.execute(delete(counters).where(counters.c.name.startswith("restore.")))
 
 
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
-    """Staff wait after every restore, or a removed admin could come back and confirm the review."""
+    """Staff wait after every restore of support, or a removed admin could return and confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 
+def is_review_open(connection: Connection) -> bool:
+    """Whether a restore awaits confirmation. Release 0.5.0 opened a review only with `RESTORED_AT`."""
+    return any(read_counter(connection, counters, name) for name in (HELD_UNTIL, RESTORED_AT))
+
+
 def note_for_review(connection: Connection, action: str, now: int, **ids: str) -> None:
-    """Adds to the activity log while a review is open, once for each object."""
+    """Adds to the activity log while support's database is under review, once for each object."""
     if restored_at := read_counter(connection, counters, RESTORED_AT):
         row = activity_row(f"{restored_at} {action} {ids}", 0, max(now, restored_at), action, ids)
         insert_missing(connection, activity, [row])
@@ -47,13 +80,25 @@ def note_for_review(connection: Connection, action: str, now: int, **ids: str) -
 
 def read_review(connection: Connection) -> RestoreReview | None:
     """The open review, if any."""
-    if not (restored_at := read_counter(connection, counters, RESTORED_AT)):
+    if not is_review_open(connection):
         return None
-    c, dumped_at = activity.c, read_counter(connection, counters, DUMPED_AT)
-    subjects = select(c.subject).where(c.at >= restored_at).order_by(c.subject)
+    state = dict(connection.execute(select(counters).where(counters.c.name.startswith("restore."))).all())
+    is_intact = {
+        name.removeprefix(_DATABASE): one for name, one in state.items() if name.startswith(_DATABASE)
+    }
+
+    def list_noted(action: str) -> list[str]:
+        c = activity.c
+        noted = select(c.subject).where(c.action == action, c.at >= state.get(RESTORED_AT, 0))
+        return list(connection.scalars(noted.order_by(c.subject))) if RESTORED_AT in state else []
+
+    held = select(func.count()).where(outgoing_emails.c.state == "waiting", is_held())
     return RestoreReview(
-        since=dumped_at or read_counter(connection, counters, _CHANGED_AT) or None,
-        is_portal_paused=bool(dumped_at),
-        tickets=list(connection.scalars(subjects.where(c.action == "ticket.lost"))),
-        signed_in=list(connection.scalars(subjects.where(c.action == "contact.signed_in"))),
+        since=state.get(DUMPED_AT) or state.get(_CHANGED_AT) or None,
+        is_portal_paused=DUMPED_AT in state,
+        tickets=list_noted("ticket.lost"),
+        signed_in=list_noted("contact.signed_in"),
+        databases=sorted(is_intact) or ["billing", "status", "support"],
+        is_kafka_intact=bool(is_intact) and all(is_intact.values()),
+        waiting_emails=connection.scalar(held) or 0,
     )

@@ -30,6 +30,7 @@ from services.support.email.sending.redact_emails import remove_addresses, remov
 from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import (
     ERASED,
+    ERASURES,
     addresses,
     contacts,
     messages,
@@ -48,7 +49,7 @@ from services.support.tickets.people.participant_choices import remove_people
 from services.support.tickets.people.recipient import BY_CUSTOMER
 from services.support.tickets.people.staff_emails import list_staff_emails
 from services.support.tickets.ticket_events import email_origin, follow_move
-from shared.database import Clock, lock_name, lock_names, read_transaction, write_transaction
+from shared.database import Clock, lock_name, lock_names, read_transaction, wall_clock, write_transaction
 from shared.database.erasure import address_pattern, count_mentions, overwrite_free_pages
 from shared.database.long_lists import in_parts, select_in
 
@@ -118,11 +119,13 @@ def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
     return _erase(engine, sender, person.addresses, clock)
 
 
-def erase_message(engine: Engine, message: int) -> bool:
+def erase_message(engine: Engine, message: int, clock: Clock = wall_clock) -> bool:
     """Erase what one email says, whoever wrote it; returns whether all of it is gone from the disk."""
     with write_transaction(engine) as connection:
-        if (ticket := get_message(connection, message).ticket) is not None:
+        row = get_message(connection, message)
+        if (ticket := row.ticket) is not None:
             lock_name(connection, ticket)  # or a reply could quote the email at this moment
+        ERASURES.add(connection, [row.content_digest], clock())
         _empty_messages(connection, [message])
         if ticket is not None:
             index_ticket(connection, ticket)
@@ -151,6 +154,7 @@ def _erase(
         lock_inbox(connection)
         lock_name(connection, "contacts")
         end_access(connection, contact)
+        ERASURES.add(connection, [contact, *its_addresses], clock())
         its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
         # Where one was merged into somebody else's, nothing tells any more about whom of the two staff wrote.
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}

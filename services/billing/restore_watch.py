@@ -1,0 +1,39 @@
+"""What billing's `RestoreWatch` looks at, and what it does after a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import partial
+
+from sqlalchemy import Connection, Engine
+
+from services.billing import metrics
+from services.billing.customers.parties import InvoicingRules
+from services.billing.erasure import erase_again
+from services.billing.restore.hold import begin_restore
+from services.billing.tables import ERASURES, activity, credit_notes, invoices, metadata, sellers
+from shared.database import Clock
+from shared.restore.notes import read_unreported
+from shared.restore.watch import WatchedDatabase, report_to
+from shared.web.support_client import SupportClient
+
+
+def describe_database(
+    engine: Engine, rules: Callable[[], InvoicingRules], support: SupportClient, clock: Clock
+) -> WatchedDatabase:
+    """Billing's database. Lost documents count too, because billing issues them without any activity."""
+
+    def begin(connection: Connection, lost_tables: Collection[str]) -> None:
+        # `garant archive align --last-invoice` answers for the lost invoices, but not for the bank details.
+        if sellers.name in lost_tables or not read_unreported(connection, metadata, "billing"):
+            begin_restore(connection, rules(), clock())
+
+    return WatchedDatabase(
+        "billing",
+        ERASURES,
+        [activity.c.at, sellers.c.changed_at, invoices.c.issued_at, credit_notes.c.issued_at],
+        partial(erase_again, engine, clock),
+        report_to(support),
+        metrics.LEAVERS_UNPROTECTED,
+        begin,
+    )

@@ -1,0 +1,39 @@
+"""What the status service does about a restore of its database."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from sqlalchemy import Engine
+
+from services.status import metrics
+from services.status.settings import DATABASE, StatusSettings
+from services.status.subscribers.subscriptions import forget_former_subscribers
+from services.status.tables import FORMER_SUBSCRIBERS, activity, metadata
+from shared.database import Clock, wall_clock, write_transaction
+from shared.database.outbox_restore import open_stopped_database
+from shared.restore.notes import note_restored
+from shared.restore.watch import WatchedDatabase, report_to
+from shared.web.support_client import SupportClient
+
+
+def describe_database(engine: Engine, support: SupportClient, clock: Clock) -> WatchedDatabase:
+    """The status service's database, for its `RestoreWatch`."""
+
+    def leave_again(left: Mapping[str, int]) -> None:
+        with write_transaction(engine) as connection:
+            forget_former_subscribers(connection, left, clock())
+
+    unprotected = metrics.LEAVERS_UNPROTECTED
+    return WatchedDatabase(
+        "status", FORMER_SUBSCRIBERS, [activity.c.at], leave_again, report_to(support), unprotected
+    )
+
+
+def align_stopped(home: Path) -> list[str]:
+    """Notes a restore for `garant archive align`, in the database that the settings name."""
+    database = open_stopped_database(StatusSettings().engine_url(home), DATABASE)
+    with database as engine, write_transaction(engine) as connection:
+        note_restored(connection, metadata, "status", wall_clock())
+    return ["The status service has no events to copy. The review will list its open incidents."]

@@ -1,0 +1,87 @@
+"""What support's `RestoreWatch` looks at, and what it does after a restore."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from sqlalchemy import ColumnElement, Engine, func, select
+
+from garant.time import Instant
+from services.support import metrics
+from services.support.contacts.opt_outs import record_opt_out
+from services.support.installation.backups.review import add_to_review, start_review
+from services.support.notifications.invoice_emails import erase_customer_emails
+from services.support.tables import (
+    ERASURES,
+    OPT_OUTS,
+    activity,
+    addresses,
+    contacts,
+    messages,
+    outgoing_emails,
+)
+from services.support.tickets.people import erase_contact as erasure
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database.leavers import Leavers
+from shared.requests.support.backups import RestoreReport
+from shared.restore.watch import WatchedDatabase
+
+
+def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
+    """Support's database. It holds the review itself."""
+
+    def report(restore: RestoreReport) -> None:
+        with write_transaction(engine) as connection:
+            add_to_review(connection, restore)
+
+    return WatchedDatabase(
+        "support",
+        ERASURES,
+        [activity.c.at],
+        partial(_leave_again, engine),
+        partial(asyncio.to_thread, report),
+        metrics.LEAVERS_UNPROTECTED,
+        lambda connection, _: start_review(connection, clock()),
+    )
+
+
+def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
+    """Repeats the erasures and opt-outs in `left`, each with its original time. They are only keyed hashes,
+    so every address and id in the database is hashed to find them."""
+
+    def find(
+        leavers: Leavers, name: ColumnElement[Any], key: ColumnElement[Any] | None = None
+    ) -> dict[Any, int]:
+        """The `key` of each row whose `name` has left, with the time. By default the key is the name."""
+        with read_transaction(engine) as connection:
+            query = select(name, name if key is None else key).where(name.is_not(None)).distinct()
+            rows = connection.execute(query).all()
+            found = leavers.find(connection, (row[0] for row in rows), among=left)
+        return {row[1]: found[row[0]] for row in rows if row[0] in found}
+
+    def find_contacts(leavers: Leavers) -> dict[str, int]:
+        return find(leavers, addresses.c.address, addresses.c.contact) | find(leavers, contacts.c.contact)
+
+    opted_out = find_contacts(OPT_OUTS)
+    with write_transaction(engine) as connection:
+        lock_name(connection, "contacts")
+        for contact, at in opted_out.items():
+            record_opt_out(connection, contact, at)
+    for contact, at in find_contacts(ERASURES).items():
+        erasure.erase_contact(engine, contact, partial(Instant, at))
+    for column in (messages.c.sender, outgoing_emails.c.recipient):
+        for address, at in find(ERASURES, func.lower(column)).items():
+            erasure.erase_sender(engine, address, partial(Instant, at))
+    for message, at in find(ERASURES, messages.c.content_digest, messages.c.message).items():
+        erasure.erase_message(engine, message, partial(Instant, at))
+    for account, at in find(
+        ERASURES, "account " + outgoing_emails.c.account, outgoing_emails.c.account
+    ).items():
+        with write_transaction(engine) as connection:
+            erase_customer_emails(connection, account, at)
+    for subscriber in find(ERASURES, outgoing_emails.c.contact):
+        with write_transaction(engine) as connection:
+            erasure.erase_emails(connection, subscriber)

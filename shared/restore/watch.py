@@ -1,0 +1,249 @@
+"""Notices that a service's database was restored, and keeps the people who had left from coming back.
+
+Each service copies two things to the compacted topic `restore.leavers`: its list of leavers, and a mark of
+the latest rows in some tables that only grow. When it starts, it compares its database with the topic. A
+missing row shows a restore, which support's review is told of. Missing leavers are erased or unsubscribed
+again. Without the topic, or the permission to use it, the service works on and reports a condition.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+import structlog
+from aiokafka import AIOKafkaProducer
+from kafka.errors import KafkaError
+from msgspec import DecodeError, Struct, json
+from prometheus_client import Gauge
+from sqlalchemy import Column, Connection, Engine, Row, func, select, update
+
+from garant.client.support.backups import REPORT_RESTORE
+from garant.errors import OperatorError
+from shared.database import Clock, WriteWatch, read_transaction, upsert_all, write_transaction
+from shared.database.address_hashes import load_hasher
+from shared.database.leavers import Leavers
+from shared.database.outbox_check import DatabaseBehind
+from shared.kafka.blocking_reader import BrokerUnreachable, open_reader, read_topic
+from shared.kafka.permissions import PERMISSION_ERRORS
+from shared.kafka.security import UNREACHABLE, aiokafka_arguments, check_connection
+from shared.kafka.topic_admin import ensure_topics
+from shared.requests.support.backups import RestoreReport
+from shared.restore.notes import forget_restore, note_restored, read_unreported
+from shared.settings import KafkaSettings
+from shared.topics import LEAVERS
+from shared.web.support_client import SupportAway, SupportClient
+
+log = structlog.get_logger()
+
+_RETRY_S, _REFUSED_RETRY_S, _PUBLISH_EVERY_S, _LOOK_EVERY_S = 2.0, 60.0, 1.0, 30.0
+_AT_ONCE = 500
+_REFUSALS = (OperatorError, *PERMISSION_ERRORS)
+
+
+class _Leaver(Struct, frozen=True):
+    """The record of a row in the list of leavers."""
+
+    at: int
+    has_returned: bool
+
+
+class _Mark(Struct, frozen=True):
+    """The record of a table: it had so many `rows` up to `at` (ms), the time of its latest row."""
+
+    at: int
+    rows: int
+
+
+class WatchedDatabase(Struct, frozen=True):
+    """What a `RestoreWatch` needs to know of a service.
+
+    `changes` are the time columns of tables whose rows are never deleted. `begin_restore` is called with the
+    names of those that have lost rows. `leave_again` gets the leavers that the database lacks, for
+    `Leavers.find`. `report` opens the review, and may raise SupportAway. `unprotected` is set to 1 while
+    the topic cannot be used.
+    """
+
+    service: str
+    leavers: Leavers
+    changes: Sequence[Column[int]]
+    leave_again: Callable[[Mapping[str, int]], None]
+    report: Callable[[RestoreReport], Awaitable[object]]
+    unprotected: Gauge
+    begin_restore: Callable[[Connection, Collection[str]], None] = lambda *_: None
+
+
+def report_to(support: SupportClient) -> Callable[[RestoreReport], Awaitable[object]]:
+    """The `report` of a service that asks support over HTTP."""
+    return lambda report: support.call(REPORT_RESTORE, body=report.model_dump())
+
+
+class RestoreWatch:
+    """Compares a database with the topic, and then keeps the topic up to date.
+
+    `tried` is set after the first attempt to compare, and `compared` once one has succeeded or the broker has
+    refused the topic. `is_restored` says whether a restore was known before the comparison.
+    """
+
+    def __init__(self, kafka: KafkaSettings, engine: Engine, database: WatchedDatabase, clock: Clock) -> None:
+        self._kafka, self._engine, self._database, self._clock = kafka, engine, database, clock
+        self._table, self._tables = database.leavers.table, database.leavers.table.metadata
+        self._marks: dict[str, _Mark] = {}
+        self._mark_prefix, self._leaver_prefix = "", f"{database.service}/leaver/"
+        self.tried, self.compared, self.is_restored = asyncio.Event(), asyncio.Event(), False
+
+    async def run(self, beat: Callable[[], None] = lambda: None) -> None:
+        """Runs until it is cancelled. Raises DatabaseBehind if the database is restored meanwhile, so that
+        the service starts afresh, and what the database raises."""
+        problem = ""
+        while True:
+            beat()
+            self.is_restored = await asyncio.to_thread(self._read_unreported) is not None
+            try:
+                await check_connection(self._kafka)
+                await asyncio.to_thread(self._compare)
+                self.tried.set()
+                self.compared.set()
+                await self._publish(beat)
+            except DatabaseBehind:
+                raise
+            except (OperatorError, *UNREACHABLE, KafkaError) as error:
+                is_refused = isinstance(error, _REFUSALS) and not isinstance(error, BrokerUnreachable)
+                if (reason := str(error) or type(error).__name__) != problem:
+                    log.warning("leavers.unprotected" if is_refused else "leavers.waiting", reason=reason)
+                problem = reason
+                self.tried.set()
+                if is_refused:
+                    self._database.unprotected.set(1)
+                    self.compared.set()
+                await asyncio.sleep(_REFUSED_RETRY_S if is_refused and await self._report() else _RETRY_S)
+
+    async def wait(self, beat: Callable[[], None]) -> None:
+        """Returns after the comparison, or earlier if Kafka is away and no restore is known."""
+        while not (self.compared.is_set() or (self.tried.is_set() and not self.is_restored)):
+            beat()
+            await asyncio.sleep(0.1)
+
+    def _read_unreported(self) -> RestoreReport | None:
+        with read_transaction(self._engine) as connection:
+            return read_unreported(connection, self._tables, self._database.service)
+
+    def _compare(self) -> None:
+        """Notes a restore, applies the leavers that the database lacks, and queues those that Kafka lacks."""
+        service, c = self._database.service, self._table.c
+        with read_transaction(self._engine) as connection:
+            # The marks of another database, which has another key, say nothing about this one.
+            key_id = load_hasher(connection, self._database.leavers.keys)("key")[:16]
+        self._mark_prefix = f"{service}/mark/{key_id}/"
+        self._marks, on_topic = self._read_topic()
+        with read_transaction(self._engine) as connection:
+            lost_tables = self._find_lost_tables(connection, self._marks)
+            stored = {row.digest: row for row in connection.execute(select(self._table))}
+        lost = {key: one for key, one in on_topic.items() if key not in stored or stored[key].at < one.at}
+        if lost_tables or (lost and self._marks):
+            log.warning("database.restored", tables=sorted(lost_tables), leavers=len(lost))
+            with write_transaction(self._engine) as connection:
+                self._database.begin_restore(connection, lost_tables)
+                note_restored(connection, self._tables, service, self._clock())
+        if left := {digest: one.at for digest, one in lost.items() if not one.has_returned}:
+            self._database.leave_again(left)  # before they are stored, so that a crash repeats it
+        rows = [
+            {"digest": digest, "at": one.at, "has_returned": one.has_returned, "is_published": True}
+            for digest, one in lost.items()
+        ]
+        with write_transaction(self._engine) as connection:
+            upsert_all(connection, self._table, rows, rising="at")
+            for digest, row in stored.items():
+                if row.is_published and (digest not in on_topic or on_topic[digest].at < row.at):
+                    connection.execute(
+                        update(self._table).where(c.digest == digest).values(is_published=False)
+                    )
+
+    def _read_topic(self) -> tuple[dict[str, _Mark], dict[str, _Leaver]]:
+        """The marks by table, and the leavers by digest."""
+        marks, leavers = dict[str, _Mark](), dict[str, _Leaver]()
+        with open_reader(self._kafka) as reader:
+            if not (self._kafka.secured or reader.partitions_for_topic(self._kafka.topic(LEAVERS))):
+                ensure_topics(self._kafka)  # or the broker might create it, without compaction
+            for record in read_topic(self._kafka, LEAVERS, reader=reader):
+                key, value = (record.key or b"").decode(errors="replace"), record.value or b""
+                with suppress(DecodeError):  # published by something else
+                    if key.startswith(self._mark_prefix):
+                        marks[key.removeprefix(self._mark_prefix)] = json.decode(value, type=_Mark)
+                    elif key.startswith(self._leaver_prefix):
+                        leavers[key.removeprefix(self._leaver_prefix)] = json.decode(value, type=_Leaver)
+        return marks, leavers
+
+    def _find_lost_tables(self, connection: Connection, among: Collection[str]) -> set[str]:
+        """Those of these tables that have fewer rows than their marks say."""
+        times = {at.table.name: at for at in self._database.changes if at.table.name in among}
+        marks = {name: mark for name, mark in self._marks.items() if name in times}
+        return {
+            name for name, mark in marks.items() if _count_rows(connection, times[name], mark.at) < mark.rows
+        }
+
+    async def _report(self) -> bool:
+        """Tells the review of a restore, if there was one. Returns False if support is away."""
+        if report := await asyncio.to_thread(self._read_unreported):
+            report.is_kafka_intact = bool(self._marks)
+            try:
+                await self._database.report(report)
+            except SupportAway:
+                return False
+            await asyncio.to_thread(forget_restore, self._engine, self._tables)
+        return True
+
+    async def _publish(self, beat: Callable[[], None]) -> None:
+        """Publishes each change. The marks wait for the report, which says whether the topic had any."""
+        writes, topic, is_reported = WriteWatch(self._engine), self._kafka.topic(LEAVERS), False
+        arguments = {"bootstrap_servers": self._kafka.bootstrap, **aiokafka_arguments(self._kafka)}
+        async with AIOKafkaProducer(**arguments, acks="all") as producer:
+            while True:
+                beat()
+                is_reported = is_reported or await self._report()
+                rows, marks = await asyncio.to_thread(self._read_changes, with_marks=is_reported)
+                records = {
+                    self._leaver_prefix + row.digest: _Leaver(row.at, row.has_returned) for row in rows
+                }
+                sent = [
+                    await producer.send(topic, json.encode(record), key.encode())
+                    for key, record in (
+                        records | {self._mark_prefix + name: one for name, one in marks.items()}
+                    ).items()
+                ]
+                await asyncio.gather(*sent)
+                self._marks |= marks
+                self._database.unprotected.set(0)
+                if rows:
+                    await asyncio.to_thread(self._note_published, rows)
+                await asyncio.sleep(_PUBLISH_EVERY_S)
+                if is_reported:
+                    await writes.wait(_LOOK_EVERY_S)
+
+    def _read_changes(self, *, with_marks: bool) -> tuple[Sequence[Row[Any]], dict[str, _Mark]]:
+        """The leavers to publish, and the marks that have changed. Raises DatabaseBehind."""
+        marks, unpublished = {}, select(self._table).filter_by(is_published=False).limit(_AT_ONCE)
+        with read_transaction(self._engine) as connection:
+            for at in self._database.changes if with_marks else ():
+                latest, known = connection.scalar(select(func.max(at))) or 0, self._marks.get(at.table.name)
+                if known is None or known.at != latest:
+                    marks[at.table.name] = _Mark(latest, _count_rows(connection, at, latest))
+            if marks and self._find_lost_tables(connection, marks):
+                raise DatabaseBehind(f"The {self._database.service} database was restored while in use.")
+            return connection.execute(unpublished).all(), marks
+
+    def _note_published(self, rows: Sequence[Row[Any]]) -> None:
+        """Marks the rows as published. One that has changed meanwhile is published again, because our record
+        may have arrived after another instance's newer one."""
+        c = self._table.c
+        with write_transaction(self._engine) as connection:
+            for row in rows:
+                connection.execute(
+                    update(self._table).filter_by(digest=row.digest).values(is_published=c.at == row.at)
+                )
+
+
+def _count_rows(connection: Connection, at: Column[int], until: int) -> int:
+    return connection.scalar(select(func.count()).where(at <= until)) or 0
