@@ -402,6 +402,24 @@ channels:
           retention.bytes: -1
           max.message.bytes: 8388608
         bindingVersion: 0.5.0
+  restore.leavers:
+    address: restore.leavers
+    description: 'Keyed hashes of the people who were erased or have unsubscribed, and each database''s last changes.
+      Key: service and hash; one partition. Kept by compaction: the last record of each key.'
+    messages:
+      RestoreLeavers:
+        $ref: '#/components/messages/RestoreLeavers'
+    bindings:
+      kafka:
+        topic: restore.leavers
+        partitions: 1
+        topicConfiguration:
+          cleanup.policy:
+          - compact
+          retention.ms: -1
+          retention.bytes: -1
+          max.message.bytes: 8388608
+        bindingVersion: 0.5.0
   sla.uptime.state:
     address: sla.uptime.state
     description: 'Snapshots of the uptime projection, in pieces. Key: half and piece; one partition holds all of
@@ -784,6 +802,13 @@ operations:
     summary: billing (ledger and invoices) reads terms.events
     tags:
     - name: billing
+  billing.receive.restore.leavers:
+    action: receive
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: billing (ledger and invoices) reads restore.leavers
+    tags:
+    - name: billing
   billing.send.subscription.events:
     action: send
     channel:
@@ -810,6 +835,13 @@ operations:
     channel:
       $ref: '#/channels/dead.letters'
     summary: billing (ledger and invoices) writes dead.letters
+    tags:
+    - name: billing
+  billing.send.restore.leavers:
+    action: send
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: billing (ledger and invoices) writes restore.leavers
     tags:
     - name: billing
   support.receive.subscription.events:
@@ -917,6 +949,13 @@ operations:
     summary: support (tickets, work and every email that we send) reads dead.letters
     tags:
     - name: support
+  support.receive.restore.leavers:
+    action: receive
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: support (tickets, work and every email that we send) reads restore.leavers
+    tags:
+    - name: support
   support.send.ticket.events:
     action: send
     channel:
@@ -929,6 +968,13 @@ operations:
     channel:
       $ref: '#/channels/dead.letters'
     summary: support (tickets, work and every email that we send) writes dead.letters
+    tags:
+    - name: support
+  support.send.restore.leavers:
+    action: send
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: support (tickets, work and every email that we send) writes restore.leavers
     tags:
     - name: support
   status.receive.probe.results:
@@ -980,6 +1026,13 @@ operations:
     summary: status (writing the status page, and what staff state about targets and terms) reads probe.locations
     tags:
     - name: status
+  status.receive.restore.leavers:
+    action: receive
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: status (writing the status page, and what staff state about targets and terms) reads restore.leavers
+    tags:
+    - name: status
   status.send.probe.targets:
     action: send
     channel:
@@ -999,6 +1052,13 @@ operations:
     channel:
       $ref: '#/channels/terms.events'
     summary: status (writing the status page, and what staff state about targets and terms) writes terms.events
+    tags:
+    - name: status
+  status.send.restore.leavers:
+    action: send
+    channel:
+      $ref: '#/channels/restore.leavers'
+    summary: status (writing the status page, and what staff state about targets and terms) writes restore.leavers
     tags:
     - name: status
   console.receive.probe.results:
@@ -2186,6 +2246,11 @@ components:
           required:
           - origin
           - reason
+      payload:
+        description: any bytes
+    RestoreLeavers:
+      summary: For the service that wrote it only; its form may change with any version.
+      contentType: application/msgpack
       payload:
         description: any bytes
     SlaUptimeState:

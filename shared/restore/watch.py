@@ -38,7 +38,7 @@ from shared.web.support_client import SupportAway, SupportClient
 
 log = structlog.get_logger()
 
-_RETRY_S, _REFUSED_RETRY_S, _PUBLISH_EVERY_S, _LOOK_EVERY_S = 2.0, 60.0, 1.0, 30.0
+_RETRY_S, _REFUSED_RETRY_S, _PUBLISH_EVERY_S, _LOOK_EVERY_S = 2.0, 30.0, 1.0, 30.0
 _AT_ONCE = 500
 _REFUSALS = (OperatorError, *PERMISSION_ERRORS)
 
@@ -90,7 +90,8 @@ class RestoreWatch:
     def __init__(self, kafka: KafkaSettings, engine: Engine, database: WatchedDatabase, clock: Clock) -> None:
         self._kafka, self._engine, self._database, self._clock = kafka, engine, database, clock
         self._table, self._tables = database.leavers.table, database.leavers.table.metadata
-        self._marks: dict[str, _Mark] = {}
+        self._found: dict[str, _Mark] = {}
+        """The marks that the topic had at the last comparison."""
         self._mark_prefix, self._leaver_prefix = "", f"{database.service}/leaver/"
         self.tried, self.compared, self.is_restored = asyncio.Event(), asyncio.Event(), False
 
@@ -137,16 +138,18 @@ class RestoreWatch:
             # The marks of another database, which has another key, say nothing about this one.
             key_id = load_hasher(connection, self._database.leavers.keys)("key")[:16]
         self._mark_prefix = f"{service}/mark/{key_id}/"
-        self._marks, on_topic = self._read_topic()
+        marks, on_topic = self._read_topic()
         with read_transaction(self._engine) as connection:
-            lost_tables = self._find_lost_tables(connection, self._marks)
+            # The same marks are found again if Kafka has not accepted our new ones.
+            lost_tables = self._find_lost_tables(connection, marks) if marks != self._found else set()
             stored = {row.digest: row for row in connection.execute(select(self._table))}
         lost = {key: one for key, one in on_topic.items() if key not in stored or stored[key].at < one.at}
-        if lost_tables or (lost and self._marks):
+        if lost_tables or (lost and marks):
             log.warning("database.restored", tables=sorted(lost_tables), leavers=len(lost))
             with write_transaction(self._engine) as connection:
                 self._database.begin_restore(connection, lost_tables)
                 note_restored(connection, self._tables, service, self._clock())
+        self._found = marks
         if left := {digest: one.at for digest, one in lost.items() if not one.has_returned}:
             self._database.leave_again(left)  # before they are stored, so that a crash repeats it
         rows = [
@@ -176,18 +179,15 @@ class RestoreWatch:
                         leavers[key.removeprefix(self._leaver_prefix)] = json.decode(value, type=_Leaver)
         return marks, leavers
 
-    def _find_lost_tables(self, connection: Connection, among: Collection[str]) -> set[str]:
-        """Those of these tables that have fewer rows than their marks say."""
-        times = {at.table.name: at for at in self._database.changes if at.table.name in among}
-        marks = {name: mark for name, mark in self._marks.items() if name in times}
-        return {
-            name for name, mark in marks.items() if _count_rows(connection, times[name], mark.at) < mark.rows
-        }
+    def _find_lost_tables(self, connection: Connection, marks: Mapping[str, _Mark]) -> set[str]:
+        """The tables that have fewer rows than their marks say."""
+        marked = [(at, marks[at.table.name]) for at in self._database.changes if at.table.name in marks]
+        return {at.table.name for at, mark in marked if _count_rows(connection, at, mark.at) < mark.rows}
 
     async def _report(self) -> bool:
         """Tells the review of a restore, if there was one. Returns False if support is away."""
         if report := await asyncio.to_thread(self._read_unreported):
-            report.is_kafka_intact = bool(self._marks)
+            report.is_kafka_intact = bool(self._found)
             try:
                 await self._database.report(report)
             except SupportAway:
@@ -197,24 +197,24 @@ class RestoreWatch:
 
     async def _publish(self, beat: Callable[[], None]) -> None:
         """Publishes each change. The marks wait for the report, which says whether the topic had any."""
-        writes, topic, is_reported = WriteWatch(self._engine), self._kafka.topic(LEAVERS), False
+        writes, topic = WriteWatch(self._engine), self._kafka.topic(LEAVERS)
         arguments = {"bootstrap_servers": self._kafka.bootstrap, **aiokafka_arguments(self._kafka)}
+        published, is_reported = dict[str, _Mark](), False
         async with AIOKafkaProducer(**arguments, acks="all") as producer:
             while True:
                 beat()
                 is_reported = is_reported or await self._report()
-                rows, marks = await asyncio.to_thread(self._read_changes, with_marks=is_reported)
-                records = {
+                marks = await asyncio.to_thread(self._read_new_marks, published) if is_reported else {}
+                rows = await asyncio.to_thread(self._read_unpublished)
+                records: dict[str, Struct] = {self._mark_prefix + name: mark for name, mark in marks.items()}
+                records |= {
                     self._leaver_prefix + row.digest: _Leaver(row.at, row.has_returned) for row in rows
                 }
                 sent = [
-                    await producer.send(topic, json.encode(record), key.encode())
-                    for key, record in (
-                        records | {self._mark_prefix + name: one for name, one in marks.items()}
-                    ).items()
+                    await producer.send(topic, json.encode(one), key.encode()) for key, one in records.items()
                 ]
                 await asyncio.gather(*sent)
-                self._marks |= marks
+                published |= marks
                 self._database.unprotected.set(0)
                 if rows:
                     await asyncio.to_thread(self._note_published, rows)
@@ -222,17 +222,24 @@ class RestoreWatch:
                 if is_reported:
                     await writes.wait(_LOOK_EVERY_S)
 
-    def _read_changes(self, *, with_marks: bool) -> tuple[Sequence[Row[Any]], dict[str, _Mark]]:
-        """The leavers to publish, and the marks that have changed. Raises DatabaseBehind."""
-        marks, unpublished = {}, select(self._table).filter_by(is_published=False).limit(_AT_ONCE)
+    def _read_new_marks(self, published: Mapping[str, _Mark]) -> dict[str, _Mark]:
+        """The marks of the tables whose latest row is another than `published` says. Raises DatabaseBehind."""
+        marks = {}
         with read_transaction(self._engine) as connection:
-            for at in self._database.changes if with_marks else ():
-                latest, known = connection.scalar(select(func.max(at))) or 0, self._marks.get(at.table.name)
-                if known is None or known.at != latest:
+            for at in self._database.changes:
+                latest, before = connection.scalar(select(func.max(at))) or 0, published.get(at.table.name)
+                if before is None or before.at != latest:
+                    if before and _count_rows(connection, at, before.at) < before.rows:
+                        raise DatabaseBehind(
+                            f"The {self._database.service} database was restored while in use. "
+                            "Start the service again."
+                        )
                     marks[at.table.name] = _Mark(latest, _count_rows(connection, at, latest))
-            if marks and self._find_lost_tables(connection, marks):
-                raise DatabaseBehind(f"The {self._database.service} database was restored while in use.")
-            return connection.execute(unpublished).all(), marks
+        return marks
+
+    def _read_unpublished(self) -> Sequence[Row[Any]]:
+        with read_transaction(self._engine) as connection:
+            return connection.execute(select(self._table).filter_by(is_published=False).limit(_AT_ONCE)).all()
 
     def _note_published(self, rows: Sequence[Row[Any]]) -> None:
         """Marks the rows as published. One that has changed meanwhile is published again, because our record

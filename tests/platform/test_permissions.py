@@ -30,6 +30,8 @@ def imported_topics(service: str) -> set[str]:
                 names.add(topics.TERMS_EVENTS.name)
             elif isinstance(node, ast.ImportFrom) and node.module == "shared.locations.heard":
                 names.add(topics.PROBE_LOCATIONS.name)
+            elif isinstance(node, ast.ImportFrom) and node.module == "shared.restore.watch":
+                names.add(topics.LEAVERS.name)
     return names
 
 
@@ -62,6 +64,7 @@ def test_only_these_topics_have_several_writers() -> None:
         "probe.results": ["probe", "requests", "receiver"],
         "terms.events": ["status", "operator"],
         "dead.letters": ["sla", "billing", "support"],
+        "restore.leavers": ["billing", "support", "status"],
     }
 
 

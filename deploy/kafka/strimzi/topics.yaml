@@ -386,6 +386,31 @@ spec:
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaTopic
 metadata:
+  name: garant-restore-leavers
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: Keyed hashes of the people who were erased or have unsubscribed, and each database's last changes.
+    garant.ch/key: service and hash
+spec:
+  topicName: restore.leavers
+  partitions: 1
+  replicas: 3
+  config:
+    cleanup.policy: compact
+    retention.ms: '-1'
+    retention.bytes: '-1'
+    message.timestamp.type: CreateTime
+    max.message.bytes: '8388608'
+    min.cleanable.dirty.ratio: '0.2'
+    segment.bytes: '52428800'
+    segment.ms: '86400000'
+    min.insync.replicas: '2'
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaTopic
+metadata:
   name: garant-sla-uptime-state
   labels:
     strimzi.io/cluster: garant

@@ -338,6 +338,15 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: restore.leavers
+        patternType: literal
+      operations:
+      - Read
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: sla.credits
         patternType: literal
       operations:
@@ -408,6 +417,15 @@ spec:
       resource:
         type: topic
         name: dead.letters
+        patternType: literal
+      operations:
+      - Read
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: restore.leavers
         patternType: literal
       operations:
       - Read
@@ -518,6 +536,15 @@ spec:
       resource:
         type: topic
         name: probe.targets
+        patternType: literal
+      operations:
+      - Read
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: restore.leavers
         patternType: literal
       operations:
       - Read
@@ -892,6 +919,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: restore.leavers
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: sla.credits
         patternType: literal
       operations:
@@ -1067,6 +1102,16 @@ spec:
       resource:
         type: topic
         name: probe.targets
+        patternType: literal
+      operations:
+      - Create
+      - Describe
+      - DescribeConfigs
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: restore.leavers
         patternType: literal
       operations:
       - Create
