@@ -223,7 +223,7 @@ class RestoreWatch:
                     await writes.wait(_LOOK_EVERY_S)
 
     def _read_new_marks(self, published: Mapping[str, _Mark]) -> dict[str, _Mark]:
-        """The marks of the tables whose latest row is another than `published` says. Raises DatabaseBehind."""
+        """The marks of the tables whose latest row has changed since `published`. Raises DatabaseBehind."""
         marks = {}
         with read_transaction(self._engine) as connection:
             for at in self._database.changes:
