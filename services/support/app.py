@@ -167,7 +167,8 @@ async def _wait_for_subscriptions(
         async with asyncio.timeout(_WAIT_FOR_KAFKA_S):
             await connection.connected.wait()
     except TimeoutError:
-        if await asyncio.to_thread(read_positions, engine):
+        # Once Kafka has answered, a restored database may be catching up, and no email must overtake that.
+        if await asyncio.to_thread(read_positions, engine) and not connection.was_reached:
             log.warning("support.email.without_kafka")
             may_ingest.set()
             return

@@ -21,8 +21,8 @@ from shared.settings import KafkaSettings
 class KafkaConnection:
     """A service's connection to Kafka, which may be away, also when the service starts.
 
-    `connected` is set once the broker has answered and records are consumed. `failed` gets the exception that
-    ended consuming.
+    `was_reached` says whether the broker has answered, and `connected` is set once records are consumed.
+    `failed` gets the exception that ended consuming.
     """
 
     def __init__(self, kafka: KafkaSettings, service: str) -> None:
@@ -30,13 +30,14 @@ class KafkaConnection:
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
         self.kafka, self.service = kafka, service
         self.broker: KafkaBroker = service_broker(kafka, service)
-        self.connected = asyncio.Event()
+        self.was_reached, self.connected = False, asyncio.Event()
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     async def run(self, check: Callable[[], Awaitable[None]] | None = None) -> None:
         """Waits for the broker, calls `check`, and consumes records until that fails. Raises what `check`
         raises, and the exception that ended consuming."""
         await reach_broker(self.kafka)
+        self.was_reached = True
         await asyncio.to_thread(ensure_topics, self.kafka, ACCESS[self.service])
         while check is not None:
             try:
