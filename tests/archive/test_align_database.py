@@ -13,7 +13,7 @@ from sqlalchemy import Engine
 
 from cli.archive.align_database import align_database
 from garant.errors import InvalidRequest
-from garant.events import BillingEvent, CreditApproved, Event, TicketClosed, TicketWithdrawn
+from garant.events import BillingEvent, CreditApproved, Event, TicketClosed
 from garant.time import Instant
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.issue import issue_through
@@ -138,10 +138,9 @@ def test_a_number_that_no_invoice_has_changes_nothing(
         align_database(topics, "billing", "123")
 
 
-def test_open_tickets_that_the_database_has_lost_are_withdrawn(
+def test_an_empty_database_gets_all_tickets_back_and_publishes_nothing(
     topics: KafkaSettings, new_database: NewDatabase
 ) -> None:
-    """Nobody can answer them, and staff would be reminded of them."""
     before, received_at = new_database(SUPPORT_DATABASE), Instant(wall_clock() - 1_000)
     requester = Requester("A-1", None, "fr", "S-1")
     with write_transaction(before) as connection:
@@ -152,24 +151,22 @@ def test_open_tickets_that_the_database_has_lost_are_withdrawn(
     publish(topics, before, TICKET_OUTBOX)
 
     restored = new_database(SUPPORT_DATABASE)
-    report = align_database(topics, "support")
-    assert report.endswith("Withdrawn, because the database has lost them: T-000001")
-    ((number, event),) = unsent(restored, TICKET_OUTBOX)
-    assert isinstance(event, TicketWithdrawn)
-    assert (number, event.account, event.ticket) == (5, "A-1", "T-000001")
+    assert "ticket.events: 4 events restored from Kafka" in align_database(topics, "support")
+    assert unsent(restored, TICKET_OUTBOX) == []
     compare_with_log(topics, restored, TICKET_OUTBOX, wall_clock)
     with write_transaction(restored) as connection:
-        assert get_ticket(connection, "T-000001").status == "withdrawn"
+        states = [get_ticket(connection, one).status for one in ("T-000001", "T-000002", "OTHER-7")]
+        assert states == ["open", "closed", "open"]
         new = NewTicket(requester, "serious", received_at, "api")
         assert open_ticket(connection, new, wall_clock)[0] == "T-010004"  # Kafka may have lost some, too
     publish(topics, restored, TICKET_OUTBOX)
-    assert "Withdrawn" not in align_database(topics, "support")
+    assert "0 events restored from Kafka" in align_database(topics, "support")
 
 
 def test_support_resynchronises_its_dump_when_it_starts_but_no_empty_database(
     topics: KafkaSettings, new_database: NewDatabase
 ) -> None:
-    """A wrong URL must not withdraw every open ticket."""
+    """A wrong URL must not go unnoticed."""
     before, dump, empty = (new_database(SUPPORT_DATABASE) for _ in range(3))
     new = NewTicket(Requester("A-1", None, "fr", "S-1"), "serious", Instant(wall_clock() - 1_000), "api")
     for engine in (dump, before, before):
@@ -179,9 +176,9 @@ def test_support_resynchronises_its_dump_when_it_starts_but_no_empty_database(
     with pytest.raises(DatabaseOutOfSync, match="run `garant archive align support`"):
         restore_at_start(topics, empty, wall_clock)
     restore_at_start(topics, dump, wall_clock)
-    ((number, event),) = unsent(dump, TICKET_OUTBOX)
-    assert (number, type(event), event.ticket) == (3, TicketWithdrawn, "T-000002")
+    assert unsent(dump, TICKET_OUTBOX) == []
     with read_transaction(dump) as connection:
+        assert get_ticket(connection, "T-000002").status == "open"
         assert read_review(connection).tickets == ["T-000002"]
 
 

@@ -89,7 +89,7 @@ def test_billing_and_support_are_restored_from_older_dumps(it: Installation) -> 
 
     it.kill("billing", "support")
     it.restore("billing", "support")
-    assert "1 events are only in Kafka" in it.garant(*ALIGN, "support")
+    assert "1 events restored from Kafka" in it.garant(*ALIGN, "support")
     it.start("billing", "support")  # billing needs no command
     assert {name: it.credits(name) for name in credits} == credits
     for name in credits:

@@ -10,6 +10,7 @@ from sqlalchemy import Connection, Row, select
 
 from garant import events
 from garant.errors import InvalidRequest
+from garant.events.codec import decode_event
 from garant.time import Instant
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.help_desks.desk_ticket import DeskTicket
@@ -17,18 +18,21 @@ from services.support.help_desks.logged_time import reconcile_work
 from services.support.help_desks.organizations import find_ticket_id, move_to_account, store_organization
 from services.support.help_desks.staff_changes import delivery_key
 from services.support.settings import SupportSettings
-from services.support.tables import desk_tickets, tickets
+from services.support.tables import counters, desk_tickets, ticket_events, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import keep_raises
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.restored_tickets import LAST_RESTORED_AT, complete_ticket
 from services.support.tickets.ticket_events import (
     NewTicket,
+    follow_move,
     lock_current_ticket,
     note_customer_message,
     open_ticket,
     record_event,
 )
 from shared.database import Clock, lock_name, upsert
+from shared.database.outbox_restore import read_counter
 
 _Value = TypeVar("_Value")
 
@@ -42,10 +46,10 @@ def apply_ticket(
     matched = store_organization(connection, organization) if organization else None
     contact = find_by_sender(connection, ticket.email) if ticket.email else None
     account = contact.account if contact else matched
-    own_id, is_known = _lock_id(connection, ticket)
+    own_id, origin = _lock_id(connection, ticket)
     link = {"ticket": own_id, "updated_at": ticket.updated_at}
     recorded: list[str] = []
-    if not is_known:
+    if origin is None:
         if (at := ticket.received_at) is None:
             return None, []
         ticket = _start_history(ticket, at, settings.default_severity)
@@ -55,8 +59,13 @@ def apply_ticket(
         open_ticket(connection, new, clock)
         index_ticket(connection, own_id)
         recorded.append("TicketOpened")
+    elif origin != ticket.origin:
+        who = find_requester(connection, settings, account or UNKNOWN_ACCOUNT, contact, ticket.updated_at)
+        complete_ticket(connection, own_id, ticket.origin, ticket.subject[:300], who)
+    if origin != ticket.origin:
         link["matched_account"] = None if contact else matched
     seen_at = connection.scalar(select(desk_tickets.c.updated_at).filter_by(ticket=own_id)) or 0
+    seen_at = max(seen_at, _find_restored_report(connection, own_id))
     is_latest = ticket.updated_at >= seen_at
     if is_latest and not ticket.is_deleted:
         upsert(connection, desk_tickets, link | {"organization": organization and organization.id})
@@ -81,9 +90,9 @@ def apply_ticket(
     return row.ticket, recorded
 
 
-def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, bool]:
-    """The id under which the ticket is opened, and whether it has been. A desk's sandbox may have used the
-    same number for another ticket."""
+def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, str | None]:
+    """The id under which the ticket is opened, and its origin if it has been. A desk's sandbox may have used
+    the same number for another ticket."""
     name, origin = f"{ticket.desk}-{ticket.number}", select(tickets.c.origin)
     lock_name(connection, name)
     if (owner := connection.scalar(origin.filter_by(ticket=name))) and not owner.startswith(
@@ -93,7 +102,17 @@ def _lock_id(connection: Connection, ticket: DeskTicket) -> tuple[str, bool]:
             f"ticket {name} was opened by somebody else; ids that begin with {ticket.desk}- are reserved"
         )
     own_id = find_ticket_id(connection, name, ticket.origin)
-    return own_id, connection.scalar(origin.filter_by(ticket=own_id)) is not None
+    return own_id, connection.scalar(origin.filter_by(ticket=own_id))
+
+
+def _find_restored_report(connection: Connection, own_id: str) -> int:
+    """The time of the last report whose events were restored from Kafka. A desk's events have no author."""
+    c, until = ticket_events.c, read_counter(connection, counters, LAST_RESTORED_AT)
+    query = select(c.event).filter_by(ticket=follow_move(connection, own_id), author=None)
+    restored = (
+        decode_event(text.encode()) for text in connection.scalars(query.where(c.recorded_at <= until))
+    )
+    return max((getattr(one, "at", 0) for one in restored), default=0)
 
 
 def _start_history(ticket: DeskTicket, received_at: int, default: events.Severity) -> DeskTicket:

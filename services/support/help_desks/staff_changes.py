@@ -11,14 +11,12 @@ from sqlalchemy import Connection, select
 from garant import events
 from garant.events.codec import decode_event
 from services.support.tables import ticket_events
-
-_KEY = "zammad-delivery/"
-"""It is stored, and so has kept its name for every desk."""
+from services.support.tickets.ticket_events import DESK_KEY
 
 
 def delivery_key(event: events.TicketEvent) -> str | None:
     """The idempotency key that marks a correction as a desk's. One without it counts as a person's."""
-    return f"{_KEY}{uuid4()}" if isinstance(event, events.WorkCorrected) else None
+    return f"{DESK_KEY}{uuid4()}" if isinstance(event, events.WorkCorrected) else None
 
 
 def read_staff_changes(
@@ -36,7 +34,7 @@ def read_staff_changes(
                 last[event.entry] = event
             # A move logs an entry on the new ticket, and then corrects it to 0 on the old one.
             case events.WorkCorrected() if event.entry in last and last[event.entry].ticket == event.ticket:
-                if not (key or "").startswith(_KEY):
+                if not (key or "").startswith(DESK_KEY):
                     changes[event.entry] += event.minutes - last[event.entry].minutes
                 last[event.entry] = event
     return changes

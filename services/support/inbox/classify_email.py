@@ -26,7 +26,7 @@ class Decision(Struct, frozen=True):
 
     `ticket` is the one it belongs to (an email with the state "opened" opens its own), `event` what it
     changes there. `forward`: its text and attachments are sent on to the person who asked. `is_note`: it is
-    internal.
+    internal. `is_repeated`: it was handled before a restore, so staff know it.
     """
 
     state: MessageState
@@ -35,6 +35,7 @@ class Decision(Struct, frozen=True):
     event: TicketEvent | None = None
     forward: bool = False
     is_note: bool = False
+    is_repeated: bool = False
 
 
 def classify_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:

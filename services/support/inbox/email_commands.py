@@ -46,6 +46,7 @@ from services.support.tickets.requester import (
     contact_of_account,
     find_requester,
 )
+from services.support.tickets.restored_tickets import complete_ticket, find_restored_ticket
 from services.support.tickets.ticket_events import (
     NewTicket,
     email_origin,
@@ -224,7 +225,10 @@ def _open_ticket(
     clock: Clock,
 ) -> tuple[str, bool]:
     """Open a ticket for an email (a row of `messages`); without a severity it is the one that its subject
-    or our address names."""
+    or our address names. If the email had opened one before a restore, it returns there."""
+    origin = email_origin(row.message)
+    if restored := find_restored_ticket(connection, requester.account, row.received_at):
+        return complete_ticket(connection, restored, origin, row.subject, requester), False
     names = read_severity_words(connection, row.received_at).values()
     severity = severity or parse_severity(row.subject or "", (), settings.address, names)
     if severity is None:
@@ -235,7 +239,7 @@ def _open_ticket(
         requester,
         severity or settings.default_severity,
         row.received_at,
-        email_origin(row.message),
+        origin,
         subject=row.subject,
         acknowledge=row.sender is not None and row.automatic is None,
         severity_is_assumed=severity is None and row.automatic is None,
@@ -278,11 +282,16 @@ def _release_as_authenticated(
     decision = classify_email(email, context, settings)
     if decision.state in ("quarantined", "automatic") and decision.ticket is None:
         raise InvalidRequest(f"nothing follows from email {row.message}: {decision.reason}")
+    restored = None
+    if decision.state == "opened":
+        account = choose_account(context.contact, context.domain_accounts)
+        restored = find_restored_ticket(connection, account, row.received_at)
+        decision = replace(decision, ticket=restored)
     handled = apply_decision(connection, settings, email, row.message, context, decision, clock)
     reason = f"released: {decision.reason}"
     is_note = decision.is_note or decision.state == "automatic" or (is_by_staff and decision.state != "staff")
     _mark_released(connection, row, reason, handled.ticket, handled.contact, clock, is_note=is_note)
-    return handled.ticket, decision.state == "opened"
+    return handled.ticket, decision.state == "opened" and restored is None
 
 
 def _parse_again(

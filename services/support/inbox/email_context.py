@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from msgspec import Struct
@@ -16,6 +17,7 @@ from services.support.contacts.tagged_addresses import find_by_sender, has_any_t
 from services.support.email.reading.own_addresses import is_colleague, is_no_reply, is_staff
 from services.support.email.reading.parse_email import ParsedEmail
 from services.support.email.reading.threads import find_linked_ticket, referenced_ticket_ids
+from services.support.email.writing.compose_email import has_own_form
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.settings import SupportSettings
 from services.support.subscriptions.outages import KnownOutages
@@ -29,6 +31,9 @@ from services.support.tickets.people.staff_emails import (
 )
 from services.support.tickets.ticket_events import follow_move, get_ticket, lock_current_ticket
 from shared.database import lock_name
+
+_TO_CUSTOMER = re.compile(r"<(?:acknowledgement|uncovered|reply|copy)\.(T-\d+)[.@]")
+"""How the Message-ID of an email to a customer names its ticket. A restored database may lack the email."""
 
 
 class ReferencedTicket(Struct, frozen=True):
@@ -109,7 +114,10 @@ def read_referenced_tickets(
     if repeated := find_repeated_subject(connection, parsed.subject):  # some mail programs drop In-Reply-To
         parsed = replace(parsed, references=(repeated, *parsed.references))
     internal = _find_internal_emails(connection, parsed.references)
-    named = list(dict.fromkeys([*referenced_ticket_ids(connection, parsed), *internal.values()]))
+    settings = settings or SupportSettings()
+    ours = (one for one in reversed(parsed.references) if has_own_form(one, settings.id_domain()))
+    by_id = [match[1] for one in ours if (match := _TO_CUSTOMER.match(one))]
+    named = list(dict.fromkeys([*referenced_ticket_ids(connection, parsed), *internal.values(), *by_id]))
     if not named:
         return ()
     known = connection.execute(select(tickets.c.ticket).where(tickets.c.ticket.in_(named))).scalars().all()
@@ -120,7 +128,6 @@ def read_referenced_tickets(
     rows = {row.ticket: row for row in [lock_current_ticket(connection, one) for one in found]}
     parent = parsed.references[-1] if parsed.references else None
     parents_ticket = parent and find_linked_ticket(connection, parent)
-    settings = settings or SupportSettings()
 
     def describe(row: Row[Any]) -> ReferencedTicket:
         people = read_participants(connection, settings, row)

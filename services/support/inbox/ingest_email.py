@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
-from garant.client.support.contacts import Contact
 from services.support import metrics
 from services.support.email.imap.mailbox import FetchedEmail
 from services.support.email.reading.attachments import read_attachments
@@ -26,13 +25,15 @@ from services.support.email.sending.outbox import get_email, is_own_message, rec
 from services.support.inbox.classify_email import REACTION, Decision, classify_email
 from services.support.inbox.email_context import EmailContext, read_context
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
+from services.support.inbox.reread_email import revise_decision
 from services.support.inbox.store import HandledEmail, advance_position, store_message
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
 from services.support.tables import ERASED
 from services.support.tickets.replies import queue_reply
-from services.support.tickets.requester import choose_account, find_requester
+from services.support.tickets.requester import Requester, choose_account, find_requester
+from services.support.tickets.restored_tickets import complete_ticket
 from services.support.tickets.ticket_commands import awaits_assignee
 from services.support.tickets.ticket_events import (
     NewTicket,
@@ -139,6 +140,8 @@ def _handle_email(
         return handled
     context = read_context(connection, email, settings)
     decision = classify_email(email, context, settings)
+    if email.fetched.uid != NO_UID:
+        decision = revise_decision(connection, email, context, decision)
     return apply_decision(connection, settings, email, number, context, decision, clock)
 
 
@@ -153,11 +156,17 @@ def apply_decision(
 ) -> HandledEmail:
     """Do what was decided about email `number`."""
     ticket, message_id = decision.ticket, email.parsed.message_id
-    contact = context.contact if email.authenticated_domain else None
+    contact = context.contact if email.authenticated_domain or decision.state == "opened" else None
     if decision.state == "opened":
         account = choose_account(contact, context.domain_accounts)
-        ticket = _open_ticket(connection, settings, email, number, account, contact, clock)
+        who = find_requester(connection, settings, account, contact, email.received_at)
+        if ticket is None:
+            ticket = _open_ticket(connection, settings, email, number, who, clock)
+        else:
+            ticket = complete_ticket(connection, ticket, email_origin(number), email.parsed.subject, who)
     needs_us = decision.state == "joined"
+    if ticket is not None and decision.is_repeated:
+        needs_us &= (get_ticket(connection, ticket).responded_at or 0) < email.received_at
     if ticket is not None and decision.state == "staff":
         needs_us = awaits_assignee(connection, get_ticket(connection, ticket), None, email.sender)
     if decision.event is not None:
@@ -173,7 +182,14 @@ def apply_decision(
     if ticket is not None and decision.state in ("opened", "joined"):
         link_automated_thread(connection, email.parsed, ticket)
     author = contact.contact if contact else None
-    return HandledEmail(decision.state, decision.reason, ticket, author, is_note=decision.is_note)
+    return HandledEmail(
+        decision.state,
+        decision.reason,
+        ticket,
+        author,
+        is_note=decision.is_note,
+        is_repeated=decision.is_repeated,
+    )
 
 
 def _open_ticket(
@@ -181,14 +197,13 @@ def _open_ticket(
     settings: SupportSettings,
     email: ReceivedEmail,
     number: int,
-    account: str,
-    contact: Contact | None,
+    who: Requester,
     clock: Clock,
 ) -> str:
     names = read_severity_words(connection, email.received_at).values()
     named = parse_severity(email.parsed.subject, (), settings.address, names)
     new = NewTicket(
-        find_requester(connection, settings, account, contact, email.received_at),
+        who,
         named or email.severity,
         email.received_at,
         email_origin(number),

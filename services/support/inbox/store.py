@@ -32,7 +32,8 @@ _TEXT_LENGTH = 200_000
 
 class HandledEmail(Struct, frozen=True):
     """What became of an email, and why; the ticket it belongs to now, and the contact who wrote it. `erased`:
-    it is about somebody who was erased, and its content is not stored. `is_note`: it is internal."""
+    it is about somebody who was erased, and its content is not stored. `is_note`: it is internal.
+    `is_repeated`: staff knew it before a restore."""
 
     state: MessageState
     reason: str
@@ -40,6 +41,7 @@ class HandledEmail(Struct, frozen=True):
     contact: str | None = None
     erased: bool = False
     is_note: bool = False
+    is_repeated: bool = False
 
 
 def store_message(
@@ -74,7 +76,8 @@ def store_message(
         "automatic": parsed.automatic,
         "size": place.size,
         "is_note": handled.is_note,
-        "adds_copies": True,
+        "adds_copies": not handled.is_repeated,  # whom staff had left out is lost
+        "is_news": not handled.is_repeated,
     }
     if handled.erased:
         row |= dict.fromkeys(PERSONAL["messages"])

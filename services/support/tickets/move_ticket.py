@@ -106,6 +106,18 @@ def reassign_ticket(
     return new, True
 
 
+def repeat_move(connection: Connection, settings: SupportSettings, old: Row[Any], new: str) -> None:
+    """Do what the events of a move leave out, after they were restored from Kafka."""
+    kept = ["origin", "subject", *_ASSIGNMENT]
+    if is_same_account := get_ticket(connection, new).account == old.account:
+        kept += ["contact", "language"]
+    update_ticket(connection, new, **{column: getattr(old, column) for column in kept})
+    people = read_participants(connection, settings, old)
+    _move_texts(connection, old, new, None)
+    if not is_same_account:
+        _leave_people_behind(connection, settings, old, people, get_ticket(connection, new))
+
+
 def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock) -> tuple[str, bool]:
     """Make one ticket of two of the same customer; returns the one that stays, and whether that is new.
 
@@ -259,6 +271,10 @@ def _move_history(connection: Connection, old: Row[Any], new: str, contact: str 
         if old.account in (target.account, UNKNOWN_ACCOUNT):  # another customer must not read the description
             describe_work(connection, new, entry, work.description)
             describe_work(connection, old.ticket, work.entry, None)
+    _move_texts(connection, old, new, contact)
+
+
+def _move_texts(connection: Connection, old: Row[Any], new: str, contact: str | None) -> None:
     its_messages = update(messages).where(messages.c.ticket == old.ticket)
     connection.execute(its_messages.where(messages.c.contact.is_(None)).values(contact=contact))
     connection.execute(its_messages.values(ticket=new))

@@ -1,7 +1,7 @@
 """Resynchronises support's database with Kafka after one of them was restored.
 
-Kafka does not have everything that the database knew about tickets. So support only continues after the
-highest numbers in Kafka, and withdraws the lost tickets that were open.
+Support applies the ticket events that only Kafka has, and continues after the highest numbers there.
+Deadlines and quotas follow when it consumes their topics from the dump's positions.
 """
 
 from __future__ import annotations
@@ -11,15 +11,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import structlog
-from sqlalchemy import Connection, Engine, select
+from sqlalchemy import Engine
 
-from garant.events import TicketClosed, TicketEvent, TicketOpened, TicketReopened, TicketWithdrawn
+from garant.events import TicketOpened
 from services.support.installation.backups.review import DUMPED_AT, note_for_review, start_review
 from services.support.settings import SupportSettings
-from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions, tickets
-from services.support.tickets.full_text import index_ticket
-from services.support.tickets.requester import Requester
-from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
+from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions
+from services.support.tickets.restored_tickets import apply_lost_events
 from shared.clock import wall_clock
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.database.counters import next_numbers
@@ -31,7 +29,6 @@ from shared.database.outbox_restore import (
     open_stopped_database,
     publish_again,
     read_counter,
-    store_event,
     take_lost_events,
 )
 from shared.settings import KafkaSettings
@@ -46,8 +43,8 @@ its old thread would go to another customer."""
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
     """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync where a person has to
-    decide: Kafka is the older one, or the database has no events at all. That may be a wrong URL, which must
-    not withdraw every open ticket."""
+    decide: Kafka is the older one, or the database has no events at all. That may be a wrong URL, and
+    nobody would notice that all texts and contacts are missing."""
     try:
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
     except DatabaseBehind:
@@ -88,46 +85,12 @@ def restore_database(
     with write_transaction(engine) as connection:
         lost = take_lost_events(connection, EVENT_OUTBOX, published)
         again = publish_again(connection, EVENT_OUTBOX, published) if publishes_again else 0
+        changed = apply_lost_events(connection, lost)
         advance_counter(connection, counters, "tickets", _ticket_numbers(published))
-        withdrawn = _withdraw_lost_tickets(connection, published, clock)
         start_review(connection, clock())
-        for ticket in {one.event.ticket for one in lost if isinstance(one.event, TicketEvent)}:
+        for ticket in changed:
             note_for_review(connection, "ticket.lost", clock(), ticket=ticket)
-    report = [describe_restored(EVENT_OUTBOX, f"{len(lost)} events are only in Kafka", again)]
-    if withdrawn:
-        report.append(f"Withdrawn, because the database has lost them: {', '.join(withdrawn)}")
-    return report
-
-
-def _withdraw_lost_tickets(
-    connection: Connection, published: Sequence[PublishedEvent], clock: Clock
-) -> list[str]:
-    """Withdraws the open tickets that only Kafka has, and returns their ids.
-
-    The emails that opened them are read again and open new ones. Tickets whose ids another system has chosen
-    are left to that system.
-    """
-    opened, open_now = dict[str, tuple[PublishedEvent, TicketOpened]](), set[str]()
-    for one in published:
-        match one.event:
-            case TicketOpened(ticket=ticket):
-                opened[ticket] = one, one.event
-                open_now.add(ticket)
-            case TicketReopened(ticket=ticket):
-                open_now.add(ticket)
-            case TicketClosed(ticket=ticket) | TicketWithdrawn(ticket=ticket):
-                open_now.discard(ticket)
-    known = set(connection.execute(select(tickets.c.ticket)).scalars())
-    lost = [ticket for ticket in sorted(open_now - known) if _TICKET.fullmatch(ticket)]
-    for ticket in lost:
-        one, event = opened[ticket]
-        who = Requester(event.account, None, "en", event.subscription)
-        new = NewTicket(who, event.severity, event.received_at, "kafka", event.kind, ticket=ticket)
-        insert_ticket(connection, new)
-        store_event(connection, EVENT_OUTBOX, one, ticket=ticket)
-        record_event(connection, TicketWithdrawn(event.account, ticket, clock()), clock)
-        index_ticket(connection, ticket)
-    return lost
+    return [describe_restored(EVENT_OUTBOX, f"{len(lost)} events restored from Kafka", again)]
 
 
 def _ticket_numbers(published: Sequence[PublishedEvent]) -> list[int]:

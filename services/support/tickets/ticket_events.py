@@ -26,6 +26,8 @@ from shared.database import Clock, insert_missing, lock_name, next_number
 
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
 """How far ahead of ours the clock of a caller may be."""
+DESK_KEY = "zammad-delivery/"
+"""How the idempotency key of a help desk's correction begins. It is stored, so every desk has kept it."""
 _EMAIL_ORIGIN = "email/"
 _StatusChange = events.TicketClosed | events.TicketReopened
 _Judgement = events.FirstResponseSent | events.SeverityChanged | events.TicketClassified
@@ -151,9 +153,7 @@ def record_event(
         _refuse_future(event.at, clock)
     if isinstance(event, _StatusChange) and ticket.closed_at is not None and closing_time_matters(connection):
         event = _after_last_change(connection, event)
-    if ticket.severity_is_assumed and isinstance(event, _Judgement):
-        update_ticket(connection, event.ticket, severity_is_assumed=False)
-    if not _apply(connection, ticket, event):
+    if not apply_event(connection, ticket, event):
         return False
     EVENT_OUTBOX.add(connection, event, clock, key, ticket=event.ticket)
     return True
@@ -226,8 +226,10 @@ def lock_current_ticket(connection: Connection, ticket: str) -> Row[Any]:
     return row
 
 
-def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) -> bool:
+def apply_event(connection: Connection, ticket: Row[Any], event: events.TicketEvent) -> bool:
     """Update the ticket's row; returns False where the event changes nothing."""
+    if ticket.severity_is_assumed and isinstance(event, _Judgement):
+        update_ticket(connection, event.ticket, severity_is_assumed=False)
     match event:
         case events.TicketOpened():
             raise InvalidRequest(f"ticket {event.ticket} is already open")

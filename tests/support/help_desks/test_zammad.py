@@ -20,6 +20,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, tickets
 from shared.database import read_transaction
 from tests.support.helper import SetClock, add_subscription, set_deadline
+from tests.support.restoring import dump_tables, restore
 
 SECRET = "zammad-and-garant"  # noqa: S105 - a test's
 
@@ -572,3 +573,38 @@ def test_the_diagnosis_tells_what_deliveries_have_shown(
     ]
     assert "GARANT_SUPPORT_DATABASE_URL" in warnings("sqlite:///no/such.db")
     assert diagnose(SupportSettings()) == []
+
+
+@pytest.mark.parametrize("in_dump", [0, 1])
+def test_a_restored_ticket_is_neither_opened_nor_counted_again(
+    engine: Engine, http: httpx.Client, clock: SetClock, in_dump: int
+) -> None:
+    add_subscription(engine, "S-7", "A-7")
+
+    def total(minutes: int, at: str) -> dict[str, Any]:
+        return payload({"updated_at": f"2026-11-27T{at}:00.000Z", "time_unit": minutes})
+
+    reports = [payload(), ANSWER, RAISED, CLOSED, AGAIN, total(15, "08:30")]
+    for report in reports[:in_dump]:
+        deliver(http, report)
+    dump = dump_tables(engine)
+    for report in reports[in_dump:]:
+        deliver(http, report)
+    before = read_ticket(http)
+    restore(engine, dump, clock())
+    assert [deliver(http, report) for report in reports] == [[]] * len(reports)
+    assert read_ticket(http) | {"events": before["events"]} == before  # they count as published now
+    assert deliver(http, total(20, "08:40")) == ["WorkLogged"]  # the correction was the desk's, not staff's
+
+
+def test_a_restored_ticket_that_was_moved_is_found_again(
+    engine: Engine, http: httpx.Client, clock: SetClock
+) -> None:
+    dump = dump_tables(engine)
+    deliver(http, payload({"organization": None}))
+    assert "TicketWithdrawn" in deliver(http, ANSWER)
+    restore(engine, dump, clock())
+    assert deliver(http, ANSWER) == []
+    assert deliver(http, CLOSED)[-1] == "TicketClosed"
+    moved = http.get("/tickets/zammad-10081.2").json()
+    assert (moved["status"], moved["subject"], moved["origin"]) == ("closed", "Export vide", "zammad/81")

@@ -30,6 +30,7 @@ _REASONS = {
     "from an unknown sender": "why_machine",
     "tickets within an hour": "why_many",
     "belongs to no ticket": "why_staff",
+    "after a restore": "why_restored",
     "with attachments": "why_attachments",
     "exactly one From address": "why_no_sender",
     "unreadable": "why_unreadable",

@@ -1,0 +1,53 @@
+"""Decide about an email that a lost database may have handled already.
+
+After a restore, the mailbox is read again from the dump's position. What those emails did to tickets has come
+back from Kafka, so they only return to their tickets. If Kafka has no trace of what an email would do now,
+staff decide.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+from sqlalchemy import Connection
+
+from garant.events import TicketReopened
+from services.support.inbox.classify_email import Decision
+from services.support.inbox.email_context import EmailContext
+from services.support.inbox.received_email import ReceivedEmail
+from services.support.installation.backups.review import RESTORED_AT
+from services.support.tables import counters
+from services.support.tickets.requester import choose_account
+from services.support.tickets.restored_tickets import LAST_RESTORED_AT, find_restored_ticket
+from services.support.tickets.ticket_events import get_ticket
+from shared.database.outbox_restore import read_counter
+
+_IN_DOUBT = Decision("quarantined", "it was read again after a restore, and may have been handled before")
+
+
+def revise_decision(
+    connection: Connection, email: ReceivedEmail, context: EmailContext, decision: Decision
+) -> Decision:
+    """Returns `decision` without what has happened already."""
+    at, opens = email.received_at, decision.state == "opened"
+    if decision.state in ("opened", "joined", "quarantined", "automatic"):  # staff can split and release
+        account = choose_account(context.contact, context.domain_accounts)
+        # Had it reopened a ticket that was closed before it came, Kafka would say so.
+        is_in_doubt = not (opens or (isinstance(decision.event, TicketReopened) and decision.event.at == at))
+        if ticket := find_restored_ticket(connection, account, at, is_in_doubt=is_in_doubt):
+            return Decision("opened", "it returned to its ticket after a restore", ticket, is_repeated=True)
+    if at > read_counter(connection, counters, LAST_RESTORED_AT):
+        # A follow-up causes no event, and its ticket may have been merged, or its sender added, since.
+        is_follow_up = opens and any(one.status != "closed" for one in context.tickets)
+        return (
+            _IN_DOUBT if is_follow_up and at < read_counter(connection, counters, RESTORED_AT) else decision
+        )
+    if opens:
+        return _IN_DOUBT
+    if decision.ticket is not None and decision.event is not None:
+        row = get_ticket(connection, decision.ticket)
+        was_closed_later = isinstance(decision.event, TicketReopened) and row.closed_at >= at
+        if was_closed_later or row.status == "withdrawn":
+            decision = replace(decision, event=None)
+        elif decision.forward and (row.responded_at is None or row.responded_at > at):
+            return _IN_DOUBT
+    return replace(decision, forward=False, is_repeated=True)
