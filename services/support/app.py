@@ -148,7 +148,9 @@ async def _run(
     smtp_servers = await start_smtp_servers(engine, settings, clock, may_ingest)
     try:
         address = (settings.host, settings.port)
-        passing = {"subscriptions": _wait_for_subscriptions(engine, connection, subscriber, may_ingest)}
+        passing = {
+            "subscriptions": _wait_for_subscriptions(engine, connection, subscriber, restores, may_ingest)
+        }
         await run_service(SUPPORT_DATABASE, api, address, parts, connection, passing)
     finally:
         for server in smtp_servers:
@@ -156,7 +158,11 @@ async def _run(
 
 
 async def _wait_for_subscriptions(
-    engine: Engine, connection: KafkaConnection, subscriber: Any, may_ingest: asyncio.Event
+    engine: Engine,
+    connection: KafkaConnection,
+    subscriber: Any,
+    restores: RestoreWatch,
+    may_ingest: asyncio.Event,
 ) -> None:
     """Set `may_ingest` once all subscriptions are known: a new ticket names the one that covers it, for ever.
 
@@ -167,8 +173,9 @@ async def _wait_for_subscriptions(
         async with asyncio.timeout(_WAIT_FOR_KAFKA_S):
             await connection.connected.wait()
     except TimeoutError:
-        # Once Kafka has answered, a restored database may be catching up, and no email must overtake that.
-        if await asyncio.to_thread(read_positions, engine) and not connection.was_reached:
+        # No email must overtake the catching up of a database that is, or may turn out to be, restored.
+        is_catching_up = connection.was_reached or restores.is_restored
+        if await asyncio.to_thread(read_positions, engine) and not is_catching_up:
             log.warning("support.email.without_kafka")
             may_ingest.set()
             return

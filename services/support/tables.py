@@ -390,8 +390,8 @@ messages = Table(
 number. `automatic` is the kind of machine that wrote it, NULL for a person. `contact` is also the subscriber
 of the status page to whom a bounced email went. `decided_at` and `decided_by` say when staff released or
 discarded it, and who. `is_note`: it is internal, and the customer has not got it. `adds_copies`: the people
-whom it names get replies by default. False where an earlier release stored it: that kept no record of whom
-staff had left out or erased."""
+whom it names get replies by default. False where an earlier release stored it, or where it was read again
+after a restore: nothing says then whom staff had left out or erased."""
 
 participant_choices = Table(
     "participant_choices",

@@ -35,9 +35,10 @@ from tests.billing.helper import RULES
 from tests.broker import delete_topics
 from tests.commands.helper import TOKEN, garant, garant_json
 from tests.commands.test_erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, engines, find  # noqa: F401
+from tests.databases import SetClock
 from tests.platform.secure_billing import SUBSCRIPTION
 from tests.status.helper import subscribe
-from tests.support.helper import store_email
+from tests.support.helper import Inbox, email, store_email
 from tests.support.outgoing_emails import EMAIL
 from tests.waiting import until
 
@@ -197,6 +198,25 @@ def test_a_contact_who_is_entered_again_after_the_restore_keeps_the_opt_out(gara
     body = {"account": "A-1", "language": "fr", "addresses": ["zoe@example.ch"]}
     assert not SUPPORT.put("/contacts/C-4", body)["incident_emails"]
     assert SUPPORT.put("/contacts/C-4", body | {"incident_emails": True})["incident_emails"]
+
+
+def test_an_erased_persons_email_that_is_read_again_is_not_stored_but_a_later_one_is(garant_at):
+    support, erased_at = garant_at.engines["support"], CLOCK() + 5_000
+    garant_at.dump()
+    CLOCK.now = erased_at
+    garant("contact erase C-1")
+    garant_at.run("support")
+    garant_at.restore("support")
+    CLOCK.now += 60_000
+    garant_at.run("support")
+    clock = SetClock()
+    inbox, clock.now = Inbox(support, clock), erased_at - 1_000
+    (before,) = inbox.receive(email(sender=ADDRESS))
+    assert (before.state, before.ticket) == ("discarded", None)
+    assert not find(garant_at.engines, ADDRESS) & {"addresses", "messages", "outgoing_emails"}
+    clock.now = erased_at + 1_000
+    (after,) = inbox.receive(email("Hello again", sender=ADDRESS, message_id="<2@example.ch>"))
+    assert not after.erased
 
 
 def test_only_a_person_brings_an_erased_address_back(engines):  # noqa: F811

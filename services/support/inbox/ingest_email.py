@@ -30,7 +30,7 @@ from services.support.inbox.store import HandledEmail, advance_position, store_m
 from services.support.installation.sign_in.links import find_quoted_links, revoke_links
 from services.support.settings import SupportSettings
 from services.support.subscriptions.accepted_terms import read_severity_words
-from services.support.tables import ERASED
+from services.support.tables import ERASED, ERASURES
 from services.support.tickets.replies import queue_reply
 from services.support.tickets.requester import Requester, choose_account, find_requester
 from services.support.tickets.restored_tickets import complete_ticket
@@ -130,6 +130,9 @@ def _handle_email(
     connection: Connection, settings: SupportSettings, email: ReceivedEmail, number: int, clock: Clock
 ) -> HandledEmail:
     """Decide what becomes of email `number`, and do it, in the caller's transaction."""
+    erasures = ERASURES.find(connection, (email.sender, email.content_digest))
+    if any(at > email.received_at for at in erasures.values()):  # a restore has us read it again
+        return HandledEmail("discarded", ERASED, erased=True)
     message_id = email.parsed.message_id
     if message_id and email.sender == settings.address.lower() and is_own_message(connection, message_id):
         return HandledEmail(
