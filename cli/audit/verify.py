@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -17,6 +18,8 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.format1.locations import archive_option
 from cli.terminal.options import processes_option
 from cli.terminal.typed_values import TypedValue
+from garant.client import SUPPORT
+from garant.client.support.backups import GET_BACKUPS
 from garant.errors import OperatorError
 from garant.events.codec import encode
 from services.sla.projections.engine.sla_projection import JournalCorrupted
@@ -87,6 +90,8 @@ def verify(
     except (OperatorError, JournalCorrupted, KafkaError, SQLAlchemyError, OSError) as error:
         click.echo(link_docs(f"error: {getattr(error, 'orig', None) or error}"), err=True)
         raise SystemExit(2) from None
+    if archive is None:
+        _note_restore(findings)
     differences = [each for each in findings.differences if each.id not in known_ids]
     if as_json:
         sys.stdout.buffer.writelines(encode(each) + b"\n" for each in differences)
@@ -98,6 +103,16 @@ def verify(
         click.echo(f"{_verdict(differences, findings)} {progress.events:,} journal entries were replayed.")
     if differences:
         raise SystemExit(1)
+
+
+def _note_restore(findings: Findings) -> None:
+    """Says so if a restore awaits review. An auditor may have no access to support, and then gets no note."""
+    with suppress(OperatorError):
+        if SUPPORT.call(GET_BACKUPS, timeout_s=5.0).review:
+            findings.left_out.append(
+                "Primary data, such as bank details, contacts and incidents, which only the databases have. "
+                "A restore awaits review, and may have lost some of it: run `garant archive review`."
+            )
 
 
 def _read_ids(file: Path) -> set[str]:

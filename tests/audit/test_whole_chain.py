@@ -27,6 +27,7 @@ from services.sla.checkpoints.credit_revisions import JournalledEvent
 from services.sla.projections.states.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.states.uptime_projection import apply_probe_event
 from services.sla.runtime.state_store import StateStore
+from services.support.installation.backups.review import start_review
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.blocking_reader import read_topic
 from shared.kafka.ordered_producer import partition_of
@@ -52,9 +53,12 @@ from tests.audit.test_verify import (
     verify,
 )
 from tests.billing.helper import DEFAULT_LIMITS
+from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock, empty_url
 from tests.faults.two_outages import delete_records
 from tests.librdkafka import Raw, open_producer, produce, send
+from tests.shared.apis import build_support_api
+from tests.support.helper import support_database
 from tests.upgrade.releases import load_dump, unpack
 from tests.waiting import WITHIN_S
 
@@ -171,6 +175,24 @@ def test_a_held_credit_has_no_approval_and_an_approved_one_is_not_held(
     assert differences() == {}
     damage(billing, "UPDATE limit_checks SET hold_reason = 'account-day', credit_limit = 0 WHERE entry = 1")
     assert differences() == {f"unbooked-billing-event:{OUTBOX}/1": "the ledger holds this revision"}
+
+
+@pytest.mark.usefixtures("credited")
+def test_not_everything_agrees_while_a_restore_awaits_review(tmp_path, monkeypatch) -> None:
+    with (
+        support_database("sqlite", tmp_path) as engine,
+        serve_api(build_support_api(engine, TOKEN), "support"),
+    ):
+        assert verify().stdout.startswith("Everything agrees.")
+        with write_transaction(engine) as connection:
+            start_review(connection, wall_clock())
+        result, as_json = verify(), verify("--json")
+        assert re.search("Not compared:\n  Primary data.* A restore awaits review", result.stdout)
+        assert "Everything agrees" not in result.stdout
+        assert (result.exit_code, as_json.exit_code, as_json.stdout) == (0, 0, "")
+        with monkeypatch.context() as environment:
+            environment.setenv("GARANT_SUPPORT_URL", "http://127.0.0.1:1")
+            assert verify().stdout.startswith("Everything agrees.")
 
 
 @pytest.mark.usefixtures("credited")
