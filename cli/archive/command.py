@@ -17,7 +17,7 @@ from cli.archive.write_archive import write_archive
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
 from cli.terminal.options import json_option
-from cli.terminal.output import format_time, print_rows
+from cli.terminal.output import print_rows
 from garant.client import SUPPORT
 from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
 
@@ -134,22 +134,17 @@ def align(service: Service, last_invoice: str | None) -> None:
 
 
 @archive.command()
-@click.option("--confirm", is_flag=True, help="All of it is done: email sign-in links again.")
+@click.option(
+    "--confirm", is_flag=True, help="All of it is done: send waiting emails and sign-in links again."
+)
 def review(confirm: bool) -> None:
     """Review and confirm what to repeat after a restore."""
+    from cli.archive.print_review import print_review  # only this command needs the console's texts
+
     if (pending := SUPPORT.call(GET_BACKUPS).review) is None:
         click.echo("No restore awaits review.")
         return
-    click.echo(
-        f"Repeat what was done since {format_time(pending.since) if pending.since else 'the dump'}:\n"
-        "- removals, erasures, changes of roles and addresses (`garant staff list`, `garant contact list`)\n"
-        "- tickets that were opened in the portal or the console\n"
-        "- IBAN, billing details, withdrawn links to credits, webhooks, signing keys, settings\n"
-        "- unsubscriptions, contacts' opt-outs, and new, edited or withdrawn incidents\n"
-        "- if Kafka was restored too, everything else\n"
-        f"Tickets that have lost changes: {', '.join(pending.tickets) or 'none known'}\n"
-        f"Contacts who have signed in since the restore: {', '.join(pending.signed_in) or 'none'}"
-    )
+    print_review(pending)
     if confirm:
         SUPPORT.call(CONFIRM_REVIEW)
     click.echo("Confirmed." if confirm else "Then run this command with --confirm.")

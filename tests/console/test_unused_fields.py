@@ -195,11 +195,11 @@ def test_the_credits_to_deduct_go_on_after_the_first_page(console):
 
 
 @pytest.mark.parametrize(
-    ("console", "words"), [({"credits_only": True}, []), ({}, ["IBAN"])], indirect=["console"]
+    ("console", "words"), [({"credits_only": True}, []), ({}, ["Your bank details"])], indirect=["console"]
 )
 def test_the_checklist_after_a_restore_names_only_what_is_used(console, monkeypatch, words):
     review = RestoreReview(since=None, is_portal_paused=False, tickets=[], signed_in=[])
     monkeypatch.setattr("services.support.installation.backups.api.read_review", lambda *_: review)
     checklist = console.get("/today/restore").text.partition("<main")[2].partition("</main>")[0]
     assert "Erasures" in checklist
-    assert re.findall("IBAN|ticket", checklist) == words
+    assert re.findall("IBAN|Your bank details|ticket", checklist) == words

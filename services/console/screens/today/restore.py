@@ -7,20 +7,31 @@ from collections import Counter
 from fastapi.responses import Response
 
 from garant.client.billing import invoices
+from garant.client.billing.seller import GET_SELLER
+from garant.client.status.incidents import LIST_INCIDENTS
 from garant.client.support.backups import CONFIRM_REVIEW, GET_BACKUPS
 from garant.client.support.contacts import LIST_CONTACTS
-from garant.client.support.staff import LIST_STAFF
 from garant.money import Amount, format_amount, parse_amount
+from services.console.lookups.restore_checklist import build_checklist
 from services.console.staff.request import StaffRequest
 
 
 def show_review(request: StaffRequest) -> Response:
-    """What to repeat since the dump, and who has access now."""
+    """The checklist after a restore, and who has access now."""
     if (review := request.support.call(GET_BACKUPS).review) is None:
         return request.redirect("/today")
-    staff, contacts = request.support.call(LIST_STAFF), request.support.call(LIST_CONTACTS)
+    seller = request.start(lambda: request.billing.call(GET_SELLER))
+    hold = request.start(lambda: request.billing.call(invoices.GET_HOLD))
+    incidents = request.start(lambda: request.status.call(LIST_INCIDENTS, open=True, private=True))
+    since = request.locale.instant(review.since, request.zone) if review.since else None
+    summary, sections = build_checklist(
+        review, request.locale.language, since, request.uses, seller(), incidents(), bool(hold())
+    )
+    contacts = request.support.call(LIST_CONTACTS) if "support" in review.databases else []
     request.customers.read_names(one.account for one in contacts)
-    return request.render("restore.html", review=review, staff=staff, contacts=contacts)
+    return request.render(
+        "restore.html", review=review, summary=summary, sections=sections, contacts=contacts
+    )
 
 
 def confirm_review(request: StaffRequest) -> Response:
