@@ -137,7 +137,12 @@ def align(service: Service, last_invoice: str | None) -> None:
 @click.option(
     "--confirm", is_flag=True, help="All of it is done: send waiting emails and sign-in links again."
 )
-def review(confirm: bool) -> None:
+@click.option(
+    "--discard-news",
+    is_flag=True,
+    help="With --confirm: do not send the waiting emails about incidents and maintenance.",
+)
+def review(confirm: bool, discard_news: bool = False) -> None:
     """Review and confirm what to repeat after a restore."""
     from cli.archive.print_review import print_review  # only this command needs the console's texts
 
@@ -146,7 +151,7 @@ def review(confirm: bool) -> None:
         return
     print_review(pending)
     if confirm:
-        SUPPORT.call(CONFIRM_REVIEW)
+        SUPPORT.call(CONFIRM_REVIEW, discard_news=discard_news or None)
     click.echo("Confirmed." if confirm else "Then run this command with --confirm.")
 
 

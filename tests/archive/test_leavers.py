@@ -22,6 +22,7 @@ from services.billing.stripe_sync.store import read_histories, store_histories
 from services.status import restore_watch as status_watch
 from services.support import restore_watch as support_watch
 from services.support.email.sending.outbox import queue_email, select_due_emails
+from services.support.installation.backups.review import start_review
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
 from shared.database.outbox_check import DatabaseBehind
@@ -102,12 +103,17 @@ class Installation:
                 self.dumps[service].backup(live)
 
 
+@pytest.fixture(autouse=True)
+def _keep_clock(monkeypatch):
+    """Puts back the clock, which the tests of erasures share."""
+    monkeypatch.setattr(CLOCK, "now", CLOCK.now)
+
+
 @pytest.fixture
 def garant_at(engines, kafka_settings):  # noqa: F811
-    started_at, installation = CLOCK.now, Installation(engines, kafka_settings)
+    installation = Installation(engines, kafka_settings)
     ensure_topics(kafka_settings)
     yield installation
-    CLOCK.now = started_at
     for dump in installation.dumps.values():
         dump.close()
     delete_topics(kafka_settings)
@@ -263,7 +269,21 @@ def test_bulk_emails_from_before_the_restore_wait_for_the_review(garant_at):
     assert due(support) == {"reply", "resolved", "only-news", "terms"}
     with read_transaction(support) as connection:
         reason = select(outgoing_emails.c.reason).filter_by(id="investigating")
-        assert connection.scalar(reason) == "outdated by a later email"
+        assert connection.scalar(reason) == "outdated after a restore"
+
+
+def test_notices_that_support_writes_again_wait_too_and_staff_can_discard_old_news(engines):  # noqa: F811
+    support = engines["support"]
+    queue(support, "old-news", "status-maintenance")
+    queue(support, "old-invoice", "invoice")
+    with write_transaction(support) as connection:
+        start_review(connection, CLOCK())
+    CLOCK.now += 1
+    for purpose in ("terms", "credit", "invoice", "status-incident", "alert"):
+        queue(support, purpose, purpose)
+    assert due(support) == {"invoice", "status-incident", "alert"}
+    garant("archive review --confirm --discard-news")
+    assert due(support) == {"invoice", "status-incident", "alert", "terms", "credit", "old-invoice"}
 
 
 @pytest.mark.parametrize("has_new_iban", [False, True])

@@ -88,7 +88,7 @@ def test_bank_details_are_shown_if_garant_invoices_or_the_seller_has_any(invoice
     )
     words = f"No bank details are set|{IBAN}|By card"
     assert re.findall(words, read_checklist(new_review("billing"), seller=found)) == shown
-    assert "bank details" not in read_checklist(new_review("status", "support"), seller=found)
+    assert re.findall(words, read_checklist(new_review("status"), seller=found)) == shown
 
 
 def test_a_vendor_who_promises_only_uptime_reads_of_no_other_feature():
@@ -146,14 +146,12 @@ def test_the_page_and_the_command_show_the_bank_details_the_open_incidents_and_t
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("database", "shown"), [("billing", IBAN), ("status", "Slow"), ("support", "eva@|garant contact list")]
-)
-def test_only_the_restored_databases_present_data_is_shown(browser, database, shown):
+@pytest.mark.parametrize("database", DATABASES)
+def test_every_review_shows_bank_details_and_incidents_and_only_that_of_support_people(browser, database):
     report_restores(database)
     for text in (open_review(browser)[0], garant("archive review")):
-        (found,) = re.findall(f"{IBAN}|Slow|eva@|garant contact list|{ON_KAFKA}", text)
-        assert re.fullmatch(shown, found)
+        assert re.findall(f"{IBAN}|Slow|{ON_KAFKA}", text) == ["Slow", IBAN]
+        assert bool(re.search("eva@|garant contact list", text)) == (database == "support")
 
 
 @pytest.mark.slow

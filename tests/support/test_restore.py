@@ -7,6 +7,7 @@ import signal
 from collections.abc import Callable
 from datetime import date
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -124,16 +125,17 @@ async def test_an_answered_ticket_comes_back_as_it_was_and_nobody_hears_of_it_ag
     engine.dispose()
 
 
-@pytest.mark.parametrize("was_reached", [False, True])
+@pytest.mark.parametrize(("was_reached", "is_restored"), [(False, False), (True, False), (False, True)])
 async def test_emails_wait_for_a_long_catch_up_but_not_for_an_absent_kafka(
-    engine: Engine, monkeypatch: pytest.MonkeyPatch, was_reached: bool
+    engine: Engine, monkeypatch: pytest.MonkeyPatch, was_reached: bool, is_restored: bool
 ) -> None:
     monkeypatch.setattr(app, "_WAIT_FOR_KAFKA_S", 0)
     with write_transaction(engine) as connection:
         advance_offsets(connection, positions, {"subscription.events/0": 1})
     kafka = KafkaConnection(KafkaSettings(bootstrap=f"127.0.0.1:{free_port()}"), "support")
     kafka.was_reached, may_ingest = was_reached, asyncio.Event()
-    waiting = asyncio.create_task(app._wait_for_subscriptions(engine, kafka, None, may_ingest))
-    await asyncio.wait([waiting], timeout=1 if was_reached else None)
-    assert may_ingest.is_set() != was_reached
+    restores, must_wait = SimpleNamespace(is_restored=is_restored), was_reached or is_restored
+    waiting = asyncio.create_task(app._wait_for_subscriptions(engine, kafka, None, restores, may_ingest))
+    await asyncio.wait([waiting], timeout=1 if must_wait else None)
+    assert may_ingest.is_set() != must_wait
     waiting.cancel()

@@ -69,8 +69,8 @@ def build_checklist(
     `seller` and the open `incidents` are None if their service does not answer."""
     locale, restored = read_locale(language, "status-page", "system", "today"), review.databases
     lines = {
-        "incidents": [_describe_incident(locale, one) for one in incidents or () if "status" in restored],
-        "bank": _list_bank_details(locale, seller) if seller and "billing" in restored else [],
+        "incidents": [_describe_incident(locale, one) for one in incidents or ()],
+        "bank": _list_bank_details(locale, seller) if seller else [],
         "waiting": list(_list_waiting(locale, review, is_held)),
     }
     for name in ("database",) if review.is_kafka_intact else _LOSSES:

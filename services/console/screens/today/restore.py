@@ -35,7 +35,7 @@ def show_review(request: StaffRequest) -> Response:
 
 
 def confirm_review(request: StaffRequest) -> Response:
-    request.support.call(CONFIRM_REVIEW)
+    request.support.call(CONFIRM_REVIEW, discard_news="discard_news" in request.form.values or None)
     request.announce("system")
     return request.redirect("/today", request.locale.text("restore_confirmed"))
 

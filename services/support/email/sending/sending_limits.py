@@ -24,8 +24,10 @@ CONFIRMATIONS = ("status-confirm",)
 BULK_ORDER = (_DOCUMENTS, _BY_STAFF, _REPORTS, AUTOMATIC, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
-HELD_UNTIL = "restore.held_until"
-"""The counter with the time of the last restore, while its review is open."""
+HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
+"""The counters of an open review: when any database was last restored, and when support's own was."""
+_WRITTEN_AGAIN = ("terms", *_REPORTS)
+"""These follow from events, so they are written a second time if our database has lost them."""
 
 _c = outgoing_emails.c
 
@@ -38,7 +40,9 @@ def is_held(also_until: int = 0) -> ColumnElement[bool]:
     """The condition of the bulk emails that wait for the review of a restore, or were written up to
     `also_until` (ms)."""
     until = select(counters.c.last).filter_by(name=HELD_UNTIL).scalar_subquery()
-    return _c.purpose.in_(BULK) & ((_c.created_at <= func.coalesce(until, 0)) | (_c.created_at <= also_until))
+    is_old = (_c.created_at <= func.coalesce(until, 0)) | (_c.created_at <= also_until)
+    may_be_repeat = _c.purpose.in_(_WRITTEN_AGAIN) & select(counters).filter_by(name=RESTORED_AT).exists()
+    return (_c.purpose.in_(BULK) & is_old) | may_be_repeat
 
 
 def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:

@@ -47,10 +47,10 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
             add_to_review(connection, body)
 
     @routes.delete("/backups/review", status_code=204, response_class=Response)
-    def confirm_review() -> None:
+    def confirm_review(discard_news: bool = False) -> None:
         """Confirm that the changes since the dump were repeated. Sign-in links and the waiting bulk
-        emails are sent."""
+        emails are sent; with `discard_news`, not those about incidents and maintenance."""
         with write_transaction(engine) as connection:
-            end_review(connection)
+            end_review(connection, discard_news=discard_news)
 
     return routes

@@ -10,7 +10,14 @@ from sqlalchemy import Connection, delete, exists, func, select
 
 from garant.client.support.backups import RestoreReview
 from services.support.email.sending.outbox import cancel_waiting
-from services.support.email.sending.sending_limits import HELD_UNTIL, is_held
+from services.support.email.sending.sending_limits import (
+    HELD_UNTIL,
+    TO_SUBSCRIBERS,
+    is_held,
+)
+from services.support.email.sending.sending_limits import (
+    RESTORED_AT as RESTORED_AT,
+)
 from services.support.tables import (
     activity,
     backup_failures,
@@ -28,7 +35,7 @@ from shared.database.outbox_restore import advance_counter, read_counter
 from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import note_restored
 
-BACKED_UP_AT, RESTORED_AT, _CHANGED_AT = "backed_up_at", "restore.at", "restore.changed_at"
+BACKED_UP_AT, _CHANGED_AT = "backed_up_at", "restore.changed_at"
 DUMPED_AT = "restore.dumped_at"
 """Counters that hold instants. Only `garant restore` sets the last one, which pauses customers' links."""
 _DATABASE = "restore.database."
@@ -52,12 +59,17 @@ def add_to_review(connection: Connection, report: RestoreReport) -> None:
     upsert(connection, counters, {"name": _CHANGED_AT, "last": report.since}, counters.c.last > report.since)
 
 
-def end_review(connection: Connection) -> None:
-    """Lets the waiting emails go, except those about an incident whose recipient has had later news of it."""
+def end_review(connection: Connection, *, discard_news: bool) -> None:
+    """Lets the waiting emails go, except those about an incident whose recipient has had later news of it.
+    With `discard_news`, none about incidents and maintenance goes."""
     c, later = outgoing_emails.c, outgoing_emails.alias().c
     is_later = later.recipient == c.recipient, later.incident == c.incident, later.created_at > c.created_at
-    is_outdated = exists().where(*is_later, later.state != "cancelled")
-    cancel_waiting(connection, is_held(), is_outdated, reason="outdated by a later email")
+    is_outdated = (
+        c.purpose.in_(TO_SUBSCRIBERS)
+        if discard_news
+        else exists().where(*is_later, later.state != "cancelled")
+    )
+    cancel_waiting(connection, is_held(), is_outdated, reason="outdated after a restore")
     connection.execute(delete(counters).where(counters.c.name.startswith("restore.")))
 
 
@@ -98,7 +110,10 @@ def read_review(connection: Connection) -> RestoreReview | None:
         is_portal_paused=DUMPED_AT in state,
         tickets=list_noted("ticket.lost"),
         signed_in=list_noted("contact.signed_in"),
-        databases=sorted(is_intact) or ["billing", "status", "support"],
+        # `garant restore` has restored them all, although the others may not have started yet.
+        databases=sorted(is_intact)
+        if is_intact and DUMPED_AT not in state
+        else ["billing", "status", "support"],
         is_kafka_intact=bool(is_intact) and all(is_intact.values()),
         waiting_emails=connection.scalar(held) or 0,
     )
