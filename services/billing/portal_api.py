@@ -17,6 +17,7 @@ from msgspec.structs import asdict, replace
 from sqlalchemy import Connection, Engine, select
 
 from garant.client.author import CONTACT_PREFIX
+from garant.client.billing.credits import RESTORED_REASON
 from garant.client.billing.portal import EarlyClaim, OwnAccount, OwnCredit, OwnCreditRecord, OwnInvoice
 from garant.errors import Conflict, InvalidRequest, NotFound
 from services.billing.credits.api.credits import CreditPath
@@ -206,7 +207,7 @@ def _read_record(connection: Connection, account: str, credit: str, today: date)
         "owed": read_owed(connection, balance),
         "entries": [one if one.invoice in shown else replace(one, invoice=None) for one in entries],
         "claimed_on": None if claim is None else claim.asked_on,
-        "is_claim_restored": claim is not None and claim.author == "restore",
+        "is_claim_restored": claim is not None and claim.reason == RESTORED_REASON,
         "claimed_at": None if claim is None else claim.recorded_at,
         "event": read_last_revisions(connection, [credit])[credit],
     }

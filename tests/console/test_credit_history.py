@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from garant.client.billing.credits import RESTORED_REASON
 from garant.client.billing.customers import Customer
 from garant.money import Amount
 from services.billing.credits.claims.store import Claim, record_claim
@@ -84,6 +85,13 @@ def test_a_typed_reason_is_not_taken_for_garants_own_credit_note(services, read)
 
 
 def test_the_day_of_a_restored_claim_is_not_shown_as_the_customers(services, read):
-    record_claim(services.billing.engine, "S-1", Claim(CLAIMABLE, "restore"), "C", RULES.zone, services.clock)
+    record_claim(
+        services.billing.engine,
+        "S-1",
+        Claim(CLAIMABLE, "anna", reason=RESTORED_REASON),
+        "C",
+        RULES.zone,
+        services.clock,
+    )
     for page in read(CLAIMABLE, "A-1"):
         assert ("the day of the request is no longer known" in page, "Claimed on" in page) == (True, False)

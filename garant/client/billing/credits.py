@@ -138,6 +138,10 @@ class QuarantinedCreditResponse(Answer):
     times_seen: int
 
 
+RESTORED_REASON = "approved before the database was restored"
+"""The reason of a release or claim that a restore has recreated. The date of such a claim is an estimate."""
+
+
 class ClaimResponse(Answer):
     credit: str
     asked_on: date
@@ -153,6 +157,11 @@ class ClaimResponse(Answer):
     )
     author: str
     recorded_at: TimeText
+
+    @property
+    def is_restored(self) -> bool:
+        """Whether a restore has recreated the claim, so that `asked_on` is only an estimate."""
+        return self.reason == RESTORED_REASON
 
 
 class BookedCreditResponse(CreditResponse):

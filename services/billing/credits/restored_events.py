@@ -12,6 +12,7 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select
 
+from garant.client.billing.credits import RESTORED_REASON
 from garant.events import CreditApproved, CreditDecision, CreditSettled
 from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
@@ -80,16 +81,17 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
     is_approved = False
     for row, event in zip(waiting, events, strict=True):
         if isinstance(event, CreditApproved):
+            author = None if event.decision else row.author  # a decision is neither a release nor a claim
             if event.amount > 0:  # a decrease is published even while the credit is held
-                _release(connection, event, row.sequence, row.recorded_at)
+                _release(connection, event, row.sequence, row.recorded_at, author)
                 is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
             if event.decision and event.decision.kind == "claim":
                 hold_revision(connection, credit, event.revision)
-                _claim(connection, event, row.recorded_at, event.decision)
+                _claim(connection, event, row.recorded_at, event.decision.author, event.decision)
             elif event.amount:  # otherwise the event only records a decision
-                _claim(connection, event, row.recorded_at)
+                _claim(connection, event, row.recorded_at, author)
         else:
             _settle(connection, event, row.settled_by, row.sequence, row.recorded_at, row.author)
         connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
@@ -126,7 +128,9 @@ def _of_credit(subscription: str, credit: str) -> tuple[ColumnElement[bool], ...
     return ledger_entries.c.subscription == subscription, ledger_entries.c.credit == credit
 
 
-def _release(connection: Connection, event: CreditApproved, sequence: int, at: Instant) -> None:
+def _release(
+    connection: Connection, event: CreditApproved, sequence: int, at: Instant, author: str | None
+) -> None:
     """Recreates a release that the restored database has lost: releases the credit's held revisions, up to
     the revision that `event` approved."""
     c, release = ledger_entries.c, releases.c
@@ -144,6 +148,8 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
     ).one()
     amount = event.total if reviews else amount
     if through is not None and amount > 0:
+        if _find_unclaimed(connection, event):
+            author = None  # the event names whoever acted last, who may have recorded the claim instead
         connection.execute(
             insert(releases).values(
                 subscription=event.subscription,
@@ -151,51 +157,60 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
                 through_entry=through,
                 amount=amount,
                 release_key=f"{RESTORED}{sequence}/{through}",
-                author="restore",
-                reason="approved before the database was restored",
+                author=author or "restore",
+                reason=RESTORED_REASON,
                 released_at=at,
             )
         )
 
 
+def _find_unclaimed(
+    connection: Connection, event: CreditApproved, is_waiting: bool = False
+) -> Row[Any] | None:
+    """Returns the conditions of the revision in `event`, if it lacks a claim that it needs or waits with."""
+    c, claim = ledger_entries.c, claims.c
+    is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
+    accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)
+    query = select(credit_conditions.c.claim_until).outerjoin_from(ledger_entries, credit_conditions)
+    query = query.where(*_of_credit(event.subscription, event.credit), c.revision == event.revision)
+    query = query if is_waiting else query.where(credit_conditions.c.needs_claim, is_approval)
+    return connection.execute(query.where(~accepted.where(claim.accepted).exists())).first()
+
+
 def _claim(
-    connection: Connection, event: CreditApproved, at: Instant, waiting: CreditDecision | None = None
+    connection: Connection,
+    event: CreditApproved,
+    at: Instant,
+    author: str | None,
+    waiting: CreditDecision | None = None,
 ) -> None:
     """Recreates a claim that the restored database has lost. If the revision that `event` approved needs a
-    claim, the customer must have made one. Only a `waiting` claim's author and date can be recovered.
+    claim, the customer must have made one. Only a `waiting` claim's date can be recovered.
 
     If staff caused the approval, the claim gets the date of the booking. Otherwise the time on hold would
     count as the customer's delay, which can make the credit lapse. A claim can be recorded after its deadline
     although it was made in time, so an unknown date is never later than the deadline.
     """
-    c, claim = ledger_entries.c, claims.c
-    of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
-    needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
-    is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
-    needing = needing.where(*of_revision, credit_conditions.c.needs_claim, is_approval)
-    needing = select(c.sequence).where(*of_revision) if waiting else needing
-    accepted = select(claim.sequence).where(
-        claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
+    if (unclaimed := _find_unclaimed(connection, event, waiting is not None)) is None:
+        return
+    released = select(releases).filter_by(subscription=event.subscription, credit=event.credit)
+    was_released = released.filter_by(released_at=at).exists() | (event.decision is not None)
+    booked = select(func.min(ledger_entries.c.booked_at)).where(*_of_credit(event.subscription, event.credit))
+    booked_at = None if waiting else connection.scalar(booked.where(was_released))
+    if booked_at and author != "customer":
+        author = None  # the event may name whoever released the credit instead
+    asked_on = local_date(waiting.at if waiting else booked_at or at, accepted_terms(connection).zone)
+    connection.execute(
+        insert(claims).values(
+            subscription=event.subscription,
+            credit=event.credit,
+            asked_on=asked_on if waiting else min(asked_on, unclaimed.claim_until or date.max),
+            reason=None if waiting else RESTORED_REASON,
+            accepted=True,
+            author=author or "restore",
+            recorded_at=at,
+        )
     )
-    if connection.execute(needing.where(~accepted.exists())).first() is not None:
-        released = select(releases).filter_by(subscription=event.subscription, credit=event.credit)
-        was_released = released.filter_by(released_at=at).exists() | (event.decision is not None)
-        booked = select(func.min(c.booked_at)).where(*_of_credit(event.subscription, event.credit))
-        asked_at = waiting.at if waiting else connection.scalar(booked.where(was_released)) or at
-        deadline = (
-            None if waiting else connection.scalar(needing.with_only_columns(credit_conditions.c.claim_until))
-        )
-        connection.execute(
-            insert(claims).values(
-                subscription=event.subscription,
-                credit=event.credit,
-                asked_on=min(local_date(asked_at, accepted_terms(connection).zone), deadline or date.max),
-                reason=None if waiting else "approved before the database was restored",
-                accepted=True,
-                author=waiting.author if waiting else "restore",
-                recorded_at=at,
-            )
-        )
 
 
 def _settle(

@@ -203,7 +203,7 @@ def restore_subscription_events(
                 connection.execute(insert(subscriptions).values(row))
                 # No event says whether another system has invoiced the customer before.
                 hold_subscription(connection, event.subscription, Instant(one.recorded_at))
-            store_event(connection, EVENT_OUTBOX, one, subscription=event.subscription)
+            store_event(connection, EVENT_OUTBOX, one, subscription=event.subscription, author=one.author)
         except IntegrityError as error:
             raise NotAligned(
                 f"Event {one.sequence} does not fit this billing database: {error.orig}"

@@ -9,12 +9,14 @@ from __future__ import annotations
 import heapq
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from contextvars import copy_context
 from itertools import groupby, islice
 from typing import cast
 
 import structlog
 from sqlalchemy import Engine, func, select
 
+from garant.client.author import set_author
 from garant.errors import InvalidRequest, NotFound
 from garant.events import SubscriptionEvent, SubscriptionStarted, UsageCharged
 from garant.events.codec import Undecodable, decode_event
@@ -25,6 +27,7 @@ from services.billing.subscriptions.usage.store import store_usage
 from services.billing.tables import EVENT_OUTBOX, MAX_IN_QUERY, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import AUTHOR
 from shared.kafka.earlier_events import read_earlier_events
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS
@@ -162,8 +165,11 @@ def _store(engine: Engine, record: Record, event: SubscriptionEvent | UsageCharg
     if isinstance(event, UsageCharged):
         with write_transaction(engine) as connection:
             return store_usage(connection, [event], clock())
+    context = copy_context()
+    if origin.stream == EVENT_OUTBOX.stream:  # an event that a restored database has lost
+        context.run(set_author, record.headers.get(AUTHOR))
     try:
-        record_event(engine, event, clock, str(origin), is_published=True)
+        context.run(record_event, engine, event, clock, str(origin), is_published=True)
     except NotFound:
         return False
     except InvalidRequest as error:

@@ -212,7 +212,7 @@ def test_a_restore_takes_an_approval_for_the_claim(billing):
     before = billing.open_amounts(), approved(billing)
     billing.restore()
     assert (billing.open_amounts(), approved(billing)) == before
-    assert [one.author for one in billing.read(list_claims, "S-1")] == ["restore"] * 2
+    assert [one.author for one in billing.read(list_claims, "S-1")] == ["anna"] * 2
 
 
 def test_a_connector_gets_a_quarter_once_it_is_claimed(billing, spreadsheet):  # noqa: F811
