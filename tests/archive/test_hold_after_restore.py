@@ -1,6 +1,7 @@
 """What waits for a person after `garant restore`, and what the console says of backups."""
 
 import socket
+from datetime import date
 
 import pytest
 
@@ -9,14 +10,21 @@ from cli.audit.checks.invoice_totals import compare_invoice_totals
 from garant.client import BILLING, SUPPORT
 from garant.client.billing.invoices import GET_HOLD, LIST_INVOICES
 from garant.client.support.backups import REPORT_BACKUP
-from garant.time import HOUR
+from garant.events.codec import encode
+from garant.time import DAY, HOUR
 from services.billing.app import issue_and_update_gauges
+from services.billing.invoices.store import read_invoice
+from services.billing.restore.database import restore_subscription_events
+from services.billing.restore.hold import begin_restore
+from services.billing.restore.invoices import confirm_restore
 from services.billing.settings import BillingSettings
+from services.billing.subscriptions.store import find_held_subscriptions, record_event
 from services.support.installation.backups.review import BACKED_UP_AT
 from services.support.tables import counters
 from shared.database import upsert, write_transaction
+from shared.database.outbox_check import PublishedEvent
 from tests.activity import conftest
-from tests.billing.helper import ON_BOTH, RULES, Billing, credit
+from tests.billing.helper import ON_BOTH, RULES, Billing, credit, started
 from tests.commands.helper import garant, refusal, run
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock
@@ -169,3 +177,38 @@ def test_a_final_invoice_is_recorded_on_today_with_its_deduction(billing, tmp_pa
     assert post(browser, "/today/invoicing/sent", number="2026-000003", **sent).status_code == 303
     assert billing.open_amounts() == {"S-1/uptime/2025-11": "0.00"}
     assert 'value="2026-01-01/S-1"' not in browser.get("/today/invoicing").text
+
+
+@ON_BOTH
+@pytest.mark.parametrize("is_kafka_intact", [False, True])
+def test_a_lost_subscription_that_is_entered_again_is_not_invoiced_without_asking(
+    billing, tmp_path, is_kafka_intact
+):
+    last = issue(billing)[-1]
+    event = started("S-3", starts_on="2026-01-10", term="month")
+    with write_transaction(billing.engine) as connection:
+        begin_restore(connection, RULES, billing.clock())
+        lost = PublishedEvent(3, billing.clock(), billing.clock(), encode(event), event)
+        restore_subscription_events(connection, [lost] if is_kafka_intact else [], RULES)
+        confirm_restore(connection, last)
+    billing.clock.now += 5 * DAY
+    record_event(billing.engine, event, billing.clock)
+    billing.start("S-4", starts_on="2026-01-16")
+    billing.clock.now += 5 * DAY
+    assert [billing.read(read_invoice, number).subscription for number in issue(billing)] == ["S-4"]
+    browser = new_console(tmp_path, billing.clock)
+    sign_in(browser, "bruno")
+    assert "The customer may already have this invoice" in browser.get("/today").text
+    assert "garant subscription invoice-from S-3" in browser.get("/invoices/next/S-3").text
+    garant("subscription invoice-from S-3 2026-02-10")
+    assert issue(billing) == []
+    assert [str(one.term_start) for one in billing.issue("2026-02-10")] == ["2026-02-10"]
+
+
+@pytest.mark.parametrize(("invoice_from", "is_held"), [(date(2026, 1, 1), True), (date(2026, 1, 2), False)])
+def test_a_date_to_invoice_from_answers_only_for_the_periods_before_it(billing, invoice_from, is_held):
+    with write_transaction(billing.engine) as connection:
+        begin_restore(connection, RULES, billing.clock())
+    for _ in range(2):  # a program may repeat its request
+        record_event(billing.engine, started("S-3"), billing.clock, invoice_from=invoice_from)
+    assert bool(billing.read(find_held_subscriptions)) == is_held

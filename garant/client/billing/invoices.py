@@ -120,8 +120,8 @@ class PendingInvoiceResponse(DraftResponse):
         description="Whether this is a final invoice that cannot be issued until staff void another invoice",
     )
     needs_invoice_from: bool = Field(
-        description="Whether staff must set the date from which the subscription is invoiced, because the "
-        "subscription was restored from Kafka"
+        description="Whether staff must set the date from which the subscription is invoiced, because it "
+        "may have invoices that a restore has lost"
     )
 
 

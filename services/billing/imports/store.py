@@ -11,6 +11,7 @@ from sqlalchemy import Connection
 from services.billing.customers.store import put_customers
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.subscriptions.products import store_products
+from services.billing.subscriptions.store import hold_entered_again
 from services.billing.tables import EVENT_OUTBOX, import_holds, invoice_starts, subscriptions
 from shared.database import Clock, insert_all, lock_names
 from shared.requests.billing.imports import ImportRow
@@ -48,6 +49,9 @@ def store_import(
     insert_all(connection, subscriptions, ids)
     insert_all(connection, import_holds, holds)
     insert_all(connection, invoice_starts, starts)
+    # Without a date, the import's own hold asks about the billing periods that have begun.
+    dated = ((one.subscription, one.invoice_from) for one in new if one.invoice_from)
+    hold_entered_again(connection, dated, clock())
     changes = ((one.subscription.id, change) for one in plan.rows for change in one.result.changes)
     store_products(connection, {id: change.after for id, change in changes if change.column == "product"})
     events = [(event, {"subscription": event.subscription}) for one in plan.rows for event in one.events]

@@ -57,9 +57,8 @@ from services.billing.tables import (
 from shared.calendar import day_start, local_date, next_month
 
 MAX_TERMS_AT_ONCE = 2
-HELD = "it was restored from Kafka: say from when it is invoiced, with `garant subscription invoice-from`"
-"""The message that tells staff why a subscription that was restored from Kafka gets no invoice yet (see
-`find_held_subscriptions`)."""
+HELD = "a restore may have lost its invoices; set a date with `garant subscription invoice-from`"
+"""The message that tells staff why a held subscription gets no invoice (see `find_held_subscriptions`)."""
 
 _cancelled_terms = (
     select(invoices.c.subscription, invoices.c.term_start)

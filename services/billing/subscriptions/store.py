@@ -6,7 +6,7 @@ events that are refused here.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
 from itertools import groupby, islice
 from typing import Any
@@ -16,6 +16,7 @@ from sqlalchemy import Connection, Engine, Row, Select, bindparam, func, insert,
 from garant.errors import Conflict, NotFound
 from garant.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from garant.events.codec import decode_event
+from garant.time import Instant
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
 from services.billing.subscriptions.products import read_product, store_products
@@ -27,10 +28,12 @@ from services.billing.tables import (
     invoice_starts,
     ledger_entries,
     quota_warnings,
+    restores,
     subscription_events,
     subscriptions,
 )
-from shared.database import Clock, lock_name, write_transaction
+from shared.calendar import local_date
+from shared.database import Clock, insert_all, lock_name, write_transaction
 
 
 def record_event(
@@ -59,7 +62,9 @@ def record_event(
         lock_name(connection, event.subscription)
         earlier = read_events(connection, event.subscription)
         if _is_repeated(connection, event, earlier, idempotency_key):
-            if invoice_from not in (None, read_invoice_from(connection, event.subscription)):
+            starts = connection.execute(_STARTS.where(_start.subscription == event.subscription))
+            given = [start.invoice_from for start in starts if start.invoice_from]  # a hold has no date
+            if invoice_from not in (None, *given[-1:]):
                 raise Conflict(
                     f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
                     "`garant subscription invoice-from` changes that"
@@ -89,6 +94,8 @@ def record_event(
         )
         if invoice_from is not None:
             _store_invoice_from(connection, event.subscription, invoice_from, clock)
+        if before is None and not is_published:
+            hold_entered_again(connection, [(after, invoice_from)], clock())
         if product:
             store_products(connection, {event.subscription: product})
         return after, after != before
@@ -282,11 +289,25 @@ def read_invoice_from(connection: Connection, subscription: str) -> date | None:
 
 
 def find_held_subscriptions(connection: Connection, subscription: str | None = None) -> set[str]:
-    """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they were
-    restored from Kafka, which does not know whether another system has invoiced them."""
+    """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they may
+    have invoices that a restore has lost, or that another system has issued."""
     rows = _STARTS_OF_HELD if subscription is None else _STARTS.where(_start.subscription == subscription)
     last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
     return {id for id, invoice_from in last.items() if invoice_from is None}
+
+
+def hold_entered_again(
+    connection: Connection, entered: Iterable[tuple[Subscription, date | None]], now: Instant
+) -> None:
+    """Takes new subscriptions, each with its `invoice_from`, and holds those with a billing period to invoice
+    that began by the day of the last restore. They may be lost ones, whose customers have that invoice."""
+    at = restores.c.restored_at
+    if restored_at := connection.scalar(select(func.max(at)).where(at <= now)):
+        day, holds = local_date(restored_at, accepted_terms(connection).zone), []
+        for one, since in entered:
+            if next((start for start, _ in one.terms() if start >= (since or start)), date.max) <= day:
+                holds.append({"subscription": one.id, "invoice_from": None, "set_at": now})
+        insert_all(connection, invoice_starts, holds)
 
 
 def set_invoice_from(engine: Engine, subscription: str, invoice_from: date, clock: Clock) -> None:

@@ -15,6 +15,8 @@ from garant.events import TargetStateChanged, TicketOpened, WorkLogged
 from garant.money import format_amount
 from garant.time import parse_instant
 from services.billing.invoices.schedule import HELD
+from services.billing.invoices.waiting_terms import list_waiting_terms
+from services.billing.restore.history import note_restore
 from services.billing.restore.invoices import ask_for_confirmation, hold_subscription, is_restore_unconfirmed
 from services.billing.subscriptions.state import fold_events
 from services.billing.tables import invoice_emails
@@ -252,6 +254,22 @@ def test_a_restore_asks_for_the_last_number_where_waiting_invoices_may_have_been
     with write_transaction(vendor.billing.engine) as connection:
         ask_for_confirmation(connection, vendor.rules, vendor.billing.clock())
         assert is_restore_unconfirmed(connection)
+
+
+def test_a_sheet_that_is_imported_again_after_a_restore_invoices_nothing_without_asking(vendor):
+    with write_transaction(vendor.billing.engine) as connection:
+        note_restore(connection, vendor.billing.clock())
+    rows = (
+        f"S-{n},A-1,100,year,2025-11-01,{day},{MUSTER}"
+        for n, day in enumerate(("", "2025-11-01", "2026-11-01"))
+    )
+    vendor.apply(HEADER, *rows)
+    vendor.issue_due()
+    assert recipients(vendor) == []
+    assert [one.subscription.id for one in vendor.billing.read(lambda c: list(list_waiting_terms(c)))] == [
+        "S-0"
+    ]
+    assert [(one["subscription"], one["blocked_by"]) for one in BILLING.get("/drafts")] == [("S-1", HELD)]
 
 
 def test_a_file_without_addresses_keeps_the_language_that_the_customer_was_given(vendor):

@@ -62,6 +62,7 @@ def blocked_tasks(request: RequestContext, blocked: Sequence[BlockedInvoices]) -
             url = "/invoices/next"
         else:
             url = f"/customers/{quote_path(account)}{'/address' if reason == 'no-address' else ''}"
+            url = "/invoices/next" if reason == "restored" else url  # the draft says what to do
             detail = f"{detail} · {request.customers.name(account)}"
         title = locale.count("blocked", one.invoices)
         yield Task("invoices", title, url, detail, tone="warn", id=f"{reason}-{one.currency}")
