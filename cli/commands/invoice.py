@@ -40,6 +40,7 @@ from garant.client.billing.invoices import (
     InvoiceResponse,
     PendingInvoiceResponse,
 )
+from garant.client.billing.seller import GET_SELLER
 from garant.client.endpoint import Endpoint
 from garant.client.reading import takes_json
 from garant.errors import OperatorError
@@ -209,6 +210,10 @@ def resume_invoicing(last_number: str, yes: bool) -> None:
         advice = "If a customer has one of these already, enter it on Today first, or it goes out twice."
         lines = ["Still to be issued:", *waiting, advice] if waiting else ["Nothing is waiting to be issued."]
         click.echo("\n".join(lines))
+        if seller := BILLING.call(GET_SELLER).seller:
+            details = [f"IBAN for {currency}: {number}" for currency, number in seller.accounts.items()]
+            if details := [*details, *seller.payment_instructions.splitlines()]:
+                click.echo("\n  ".join(["Check that these bank details are still right:", *details]))
         if not yes and (last_number or not hold.last_number):
             click.confirm("Resume invoicing?", abort=True)
     BILLING.call(RESUME_INVOICING, body={"last_number": last_number})

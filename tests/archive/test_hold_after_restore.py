@@ -212,3 +212,15 @@ def test_a_date_to_invoice_from_answers_only_for_the_periods_before_it(billing, 
     for _ in range(2):  # a program may repeat its request
         record_event(billing.engine, started("S-3"), billing.clock, invoice_from=invoice_from)
     assert bool(billing.read(find_held_subscriptions)) == is_held
+
+
+def test_the_last_look_before_invoices_leave_shows_the_bank_details(billing, tmp_path):
+    address = {"name": "Muster AG", "street": "Weg", "postal_code": "8000", "town": "Zürich"}
+    bank = {"accounts": {"CHF": "CH9300762011623852957"}, "payment_instructions": "Pay to Bank Muster"}
+    BILLING.put("/seller", {**address, "country": "CH", "vat_number": "", **bank})
+    hold_after_restore(DUMPED_AT)
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser, "bruno")
+    for shown in (run("invoice resume 2026-000002", typed="n").stdout, browser.get("/today/invoicing").text):
+        assert "CH9300762011623852957" in shown.replace(" ", "")
+        assert "Pay to Bank Muster" in shown

@@ -46,7 +46,8 @@ def show_hold(request: StaffRequest) -> Response:
     unsettled = request.billing.read_pages(invoices.LIST_UNSETTLED)
     credits = [one for page in unsettled for one in page.credits if one.reason == "subscription-ended"]
     request.customers.read_names(one.account for rows in (drafts, credits) for one in rows)
-    return request.render("invoicing.html", hold=hold, drafts=drafts, credits=credits)
+    seller = request.billing.call(GET_SELLER).seller
+    return request.render("invoicing.html", hold=hold, drafts=drafts, credits=credits, seller=seller)
 
 
 def resume_invoicing(request: StaffRequest) -> Response:
