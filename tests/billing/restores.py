@@ -17,6 +17,7 @@ from services.billing.restore.database import (
     restore_credit_events,
     restore_subscription_events,
 )
+from services.billing.restore.history import note_restore
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import write_transaction
 from shared.database.event_outbox import EventOutbox
@@ -61,8 +62,10 @@ class Restorable(Billing):
         if as_released:
             dumped = len(self.published())
             of_credits[dumped:] = map(_as_released, of_credits[dumped:])
+        with write_transaction(self.engine) as connection:
+            note_restore(connection, self.clock())
         self.restore_events(of_subscriptions, of_credits)
-        book_lost_credits(self.engine, self.records, self.limits, self.clock)
+        book_lost_credits(self.engine, self.records, self.limits, self.clock, self.rules)
 
     def restore_events(
         self, of_subscriptions: list[PublishedEvent], of_credits: list[PublishedEvent]

@@ -14,7 +14,7 @@ from math import inf
 from pathlib import Path
 
 import structlog
-from sqlalchemy import Connection, Engine, insert, select
+from sqlalchemy import Connection, Engine, delete, func, insert, select
 from sqlalchemy.exc import IntegrityError
 
 from garant.events import (
@@ -39,7 +39,7 @@ from services.billing.credits.restored_events import book_restored_events, resto
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.restore.history import note_backdated
-from services.billing.restore.hold import WAITING, begin_restore
+from services.billing.restore.hold import UNFINISHED, WAITING, begin_restore
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
@@ -50,6 +50,7 @@ from services.billing.restore.invoices import (
     note_lost_document,
 )
 from services.billing.restore.transfers import restore_transfers
+from services.billing.restore.write_offs import restore_write_offs
 from services.billing.runtime.clock_jumps import accept_clock
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -60,6 +61,8 @@ from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
+    Among,
+    counters,
     credit_events,
     positions,
     subscriptions,
@@ -76,6 +79,7 @@ from shared.database.outbox_restore import (
     describe_restored,
     open_stopped_database,
     publish_again,
+    read_counter,
     store_event,
     take_lost_events,
 )
@@ -245,10 +249,13 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
         c = unbooked_events.c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
         rules = with_chosen_issuer(connection, settings.rules)
-    if first is not None:
-        book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock)
-        if rules.credits_only:
+        is_restored = read_counter(connection, counters, UNFINISHED)
+    if first is not None or is_restored:  # held credits and write-offs have no events
+        book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock, rules)
+        if first is not None and rules.credits_only:
             restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock, settings.upserts)
+        with write_transaction(engine) as connection:
+            connection.execute(delete(counters).filter_by(name=UNFINISHED))
 
 
 def _read_unconsumed(kafka: KafkaSettings, engine: Engine, topic: Topic) -> Iterator[Record]:
@@ -260,18 +267,30 @@ def _read_unconsumed(kafka: KafkaSettings, engine: Engine, topic: Topic) -> Iter
     )
 
 
-def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditLimits, clock: Clock) -> None:
+def book_lost_credits(
+    engine: Engine,
+    records: Iterable[Record],
+    limits: CreditLimits,
+    clock: Clock,
+    rules: InvoicingRules | None = None,
+) -> None:
     """Books the restored events, and the `records` of sla.credits since the dump. Each counts towards the
-    limits of the day on which it was granted, as it did the first time."""
+    limits of the day on which it was granted, as it did the first time. With `rules`, it also books the lost
+    write-offs."""
     with read_transaction(engine) as connection:
-        c = unbooked_events.c
-        credits = connection.execute(select(c.subscription, c.credit).distinct()).all()
+        c, last = unbooked_events.c, func.max(credit_events.c.recorded_at)
+        of_credits = select(c.subscription, c.credit, last).join_from(unbooked_events, credit_events)
+        credits = connection.execute(of_credits.group_by(c.subscription, c.credit).order_by(last)).all()
         lost = select(credit_events.c.event).join(unbooked_events).order_by(c.sequence)
         goodwill = deque(
             (one, one.decision)
             for one in (decode_billing_event(text.encode()) for text in connection.scalars(lost))
             if isinstance(one, CreditApproved) and one.decision and one.decision.kind == GOODWILL
         )
+
+    def write_off(until: int, among: Among = None) -> None:
+        if rules is not None:
+            restore_write_offs(engine, rules, until, among)
 
     def book_goodwill(until: float) -> None:
         while goodwill and goodwill[0][1].at <= until:
@@ -283,6 +302,7 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
             credit = decode_credit(value)
+            write_off(granted_at(), [credit.subscription])
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
                 note_backdated(connection, record.timestamp_ms)
@@ -290,9 +310,11 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
                 engine, credit, value, origin, granted_at, limits, renewal=read_renewal(record.headers)
             )
     book_goodwill(until=inf)
-    for subscription, credit in credits:
+    write_off(clock())
+    for subscription, credit, last_at in credits:
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
             book_restored_events(connection, subscription, credit)
             finish_voids(connection, subscription, clock())
-            reverse_write_offs(connection, subscription, clock())
+            reverse_write_offs(connection, subscription, min(last_at, clock()))
+    write_off(clock())

@@ -25,10 +25,12 @@ from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE, counters, metadata, subscriptions
 from shared.calendar import local_date
-from shared.database import write_transaction
+from shared.database import insert_missing, write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
 from shared.restore.notes import note_restored
 
+UNFINISHED = "restore.unfinished"
+"""The counter that exists from noticing a restore until the lost credits are booked again."""
 WAITING = "Invoicing waits for the last number sent: see Today, or `garant invoice resume`."
 """What the commands that restore billing say about the hold."""
 
@@ -40,6 +42,7 @@ def begin_restore(
     again for the same restore does no harm, but pauses invoicing again if somebody has resumed it."""
     note_restore(connection, now, dumped_at)
     note_restored(connection, metadata, "billing", now)
+    insert_missing(connection, counters, [{"name": UNFINISHED, "last": now}])
     skip_after_restore(connection, now)
     ask_for_confirmation(connection, rules, now, dumped_at)
 

@@ -156,7 +156,10 @@ def test_a_batch_can_be_finished_and_restored_whatever_became_of_its_credit(desk
     assert desk.verify() == []
     desk.restore()
     assert desk.verify() == []
-    assert (desk.http.get(f"/credit-batches/{batch}").json(), desk.deducted()) == before
+    assert (
+        desk.http.get(f"/credit-batches/{batch}").json() | {"restored_at": None},
+        desk.deducted(),
+    ) == before
 
 
 @pytest.mark.parametrize(

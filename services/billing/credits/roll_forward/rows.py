@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date, timedelta
-from itertools import accumulate
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -56,13 +55,24 @@ class CreditHistory(Struct):
     """The date of each release, and the last entry that it covers."""
     earlier_reviews: list[tuple[date, int, ReviewReason | None]] = []
     """The date of each change of a review, its entry, and the reason until then; the oldest first."""
+    rebuilt: set[int] = set()
+    """The sequences of the entries that a restore has booked again, with their times but not in order."""
+
+    def count_days(self) -> list[date]:
+        """Returns the day on which each entry counts. That is not before the preceding entries, whose time is
+        later if a clock was ahead. A rebuilt entry neither delays another one nor is delayed."""
+        days, latest = [], self.booked_on[0]
+        for entry, booked_on in zip(self.entries, self.booked_on, strict=True):
+            is_rebuilt = entry.sequence in self.rebuilt
+            latest = latest if is_rebuilt else max(latest, booked_on)
+            days.append(max(self.booked_on[0], booked_on) if is_rebuilt else latest)
+        return days
 
 
 def list_rows(history: CreditHistory, first: date, last: date) -> Iterator[RollForwardRow]:
     """Yields a credit's opening balance, its movements from `first` through `last`, and its closing balance
     with that balance's parts. `last` must not be in the future."""
-    # After a clock was ahead, a deduction can have an earlier time than its credit.
-    history = replace(history, booked_on=list(accumulate(history.booked_on, max)))
+    history = replace(history, booked_on=history.count_days())
     of, since = history.entries[0], history.booked_on[0]
 
     def row(figure: AnyFigure, day: date, amount: int) -> RollForwardRow:
@@ -111,11 +121,11 @@ def reconcile_documents(history: CreditHistory, first: date, last: date) -> Iter
 
 def _list_movements(history: CreditHistory) -> Iterator[tuple[RollForwardRow, date]]:
     """Yields a row for each ledger entry, with the day on which the entry was booked. The row's own day is
-    later if a clock was ahead, because no entry counts before the one that precedes it."""
+    later if a clock was ahead."""
     entries, days = history.entries, history.booked_on
     dates = {one.document: one.document_date for one in entries if one.document_date}
     for entry, booked_on, day, figure in zip(
-        entries, days, accumulate(days, max), _classify(entries), strict=True
+        entries, days, history.count_days(), _classify(entries), strict=True
     ):
         # Garant books its own documents when it issues them.
         dated = booked_on if entry.invoice or entry.credit_note else dates.get(entry.document)

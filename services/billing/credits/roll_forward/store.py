@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from functools import cache
 
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, case, exists, func, select
 
 from garant.client.billing.roll_forward import SETTLED_WITHIN
 from garant.events.billing import GOODWILL
@@ -30,15 +30,18 @@ from services.billing.tables import (
     earlier_reviews,
     ledger_entries,
     releases,
+    restores,
 )
 from shared.calendar import day_start, local_date
 from shared.terms.credit_periods import credit_day, period_dates
 
 _DAY = timedelta(days=1)
 _entry = ledger_entries.c
-_latest = func.max(_entry.booked_at).over(
+_IS_REBUILT = exists().where(_entry.booked_at.between(restores.c.intact_until + 1, restores.c.restored_at))
+_before = func.max(case((~_IS_REBUILT, _entry.booked_at))).over(
     partition_by=(_entry.subscription, _entry.credit), order_by=_entry.sequence
 )
+_latest = case((_IS_REBUILT, _entry.booked_at), else_=_before)
 _DATED = (
     select(*_entry["account", "subscription", "credit", "currency", "amount", "kind", "cause", "period"])
     .add_columns(_latest.label("at"), _entry.booked_at, _entry.document_date)
@@ -101,6 +104,9 @@ def _read_histories(
     for entry in read_unreleased_entries(connection, subscriptions, ids):
         histories[entry.credit].entries.append(entry)
         histories[entry.credit].booked_on.append(day_of(entry.booked_at))
+    rebuilt = select(_entry.credit, _entry.sequence).where(_entry.subscription.in_(subscriptions))
+    for credit, sequence in connection.execute(rebuilt.where(_IS_REBUILT)):
+        histories[credit].rebuilt.add(sequence)
     accepted = select(claims).where(claims.c.subscription.in_(subscriptions), claims.c.accepted)
     for claim in connection.execute(accepted):
         history = histories[claim.credit]

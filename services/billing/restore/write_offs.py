@@ -1,0 +1,56 @@
+"""Books lost write-offs again. No event records them, so each gets the time at which it became due."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from sqlalchemy import Engine, func, select
+
+from garant.time import Instant
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.write_offs import list_to_write_off, write_off_credits
+from services.billing.restore.history import list_restores
+from services.billing.subscriptions.store import read_subscription
+from services.billing.tables import (
+    Among,
+    claims,
+    credit_events,
+    ledger_entries,
+    releases,
+    subscription_events,
+    unbooked_events,
+)
+from shared.calendar import day_start, local_date
+from shared.clock import fixed_clock
+from shared.database import read_transaction
+
+_CHANGED_AT = (
+    ledger_entries.c.booked_at,
+    subscription_events.c.recorded_at,
+    claims.c.recorded_at,
+    releases.c.released_at,
+)
+
+
+def restore_write_offs(engine: Engine, rules: InvoicingRules, until: int, among: Among = None) -> None:
+    """Books the write-offs that were due by `until` (ms), and before the subscription's next event that is
+    still to be booked. A write-off becomes due with the subscription's end, or with its latest record."""
+    due, wait = {}, timedelta(days=rules.final_invoice_after_days if rules.credits_only else 0)
+    with read_transaction(engine) as connection:
+        for id in list_to_write_off(connection, rules, local_date(until, rules.zone), among):
+            unbooked = select(func.min(credit_events.c.recorded_at)).select_from(
+                unbooked_events.join(credit_events)
+            )
+            limit = min(
+                connection.scalar(unbooked.where(unbooked_events.c.subscription == id)) or until, until
+            )
+            latest = (select(func.max(at)).where(at.table.c.subscription == id) for at in _CHANGED_AT)
+            times = [connection.scalar(query) or 0 for query in latest]
+            times.append(max(list_restores(connection), default=(0, 0))[1])  # the dump has the earlier ones
+            ends_on = read_subscription(connection, id).ends_on
+            if ends_on and (over_at := day_start(ends_on + wait, rules.zone)) <= until:
+                times.append(over_at)
+            if max(times) <= limit:
+                due[id] = Instant(max(times))
+    for id, at in due.items():
+        write_off_credits(engine, [id], rules, fixed_clock(at))
