@@ -20,6 +20,7 @@ from services.billing.invoices.issue import issue_through
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
+from services.billing.transfers.switch_issuer import switch_issuer
 from services.support.installation.backups.review import read_review
 from services.support.tables import EVENT_OUTBOX as TICKET_OUTBOX
 from services.support.tables import SUPPORT_DATABASE
@@ -128,6 +129,28 @@ def test_a_restored_subscription_is_invoiced_once_somebody_says_from_when(
     assert issue_through(restored, date(2026, 2, 1), RULES, clock) == []
     set_invoice_from(restored, "S-1", date(2026, 2, 1), clock)
     assert issue_and_update_gauges(restored, RULES, clock) == ["2026-000124"]
+
+
+def test_invoicing_waits_after_aligning_unless_the_last_number_is_given(
+    topics: KafkaSettings, new_database: NewDatabase
+) -> None:
+    engine, clock = new_database(BILLING_DATABASE), SetClock()
+    record_event(engine, started(starts_on="2026-01-01"), clock)
+    for _ in range(2):
+        assert "garant invoice resume" in align_database(topics, "billing")
+        assert issue_and_update_gauges(engine, RULES, clock) == []
+    assert "garant invoice resume" not in align_database(topics, "billing", "2026-000007")
+    assert issue_and_update_gauges(engine, RULES, clock) == ["2026-000008"]
+
+
+def test_nothing_waits_where_staff_have_chosen_another_system_to_issue_the_invoices(
+    topics: KafkaSettings, new_database: NewDatabase
+) -> None:
+    before = new_database(BILLING_DATABASE)
+    record_event(before, started(), wall_clock)
+    publish(topics, before, EVENT_OUTBOX)
+    switch_issuer(new_database(BILLING_DATABASE), RULES, wall_clock, invoiced_here=False)
+    assert "invoic" not in align_database(topics, "billing").lower()
 
 
 def test_a_number_that_no_invoice_has_changes_nothing(

@@ -12,10 +12,8 @@ from sqlalchemy import Engine
 from starlette.responses import JSONResponse
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from services.billing.restore.invoices import DUMPED_AT, UNCONFIRMED, is_restore_unconfirmed
-from services.billing.tables import counters
+from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from shared.database import read_transaction
-from shared.database.outbox_restore import read_counter
 from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
 from shared.runtime.checkout import link_docs
 from shared.settings import KafkaSettings
@@ -88,9 +86,8 @@ class StartupGate:
 
     def _check_hold(self) -> JSONResponse | None:
         with read_transaction(self._engine) as connection:
-            if read_counter(connection, counters, DUMPED_AT):  # the console shows the reason for a 409
-                return JSONResponse({"detail": link_docs(UNCONFIRMED)}, 409)
-            return _unavailable(link_docs(UNCONFIRMED)) if is_restore_unconfirmed(connection) else None
+            is_held = is_restore_unconfirmed(connection)  # the console shows the reason for a 409
+            return JSONResponse({"detail": link_docs(UNCONFIRMED)}, 409) if is_held else None
 
 
 def _unavailable(reason: str) -> JSONResponse:

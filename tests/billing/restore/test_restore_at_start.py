@@ -90,6 +90,9 @@ async def test_nothing_is_paid_issued_held_or_published_twice(
         with pytest.raises(AssertionError, match=r"0\.00 is open"):
             await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
         assert await service.request("GET", "/held") == []
+        await service.request(
+            "POST", "/invoice-hold/release", {"last_number": number}
+        )  # although nothing is due
         await asyncio.to_thread(publish, topics, CREDITS, [credit("1.00", period="2025-12")])
 
         async def published() -> bool:
