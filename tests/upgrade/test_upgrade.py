@@ -81,7 +81,8 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
         assert "read again and compared" in garant("archive", "restore", archive)
         for service, url in urls.items():
             load_dump(release, service, url)
-        garant("archive", "align", "billing")
+        last = max(one["number"] for one in (*before["billing /invoices"], *before["billing /credit-notes"]))
+        garant("archive", "align", "billing", "--last-invoice", last)
         garant("archive", "align", "support")
         with in_environment(environment), running(environment):
             assert list(find_losses(before, read_answers(before))) == []
