@@ -139,9 +139,8 @@ async def _run(
 
     rules = _CurrentRules(engine, current)
     await asyncio.to_thread(rules.refresh)
-    restores = RestoreWatch(
-        kafka, engine, describe_database(engine, lambda: current().rules, support, clock), clock
-    )
+    watched = describe_database(engine, lambda: current().rules, support, clock)
+    restores = RestoreWatch(kafka, engine, watched, clock, gate.is_open)
 
     subscriber = subscribe(
         connection, engine, clock, heartbeat.busy, lambda: current().limits, topics, outages

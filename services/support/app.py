@@ -99,7 +99,9 @@ async def _run(
     subscriber = subscribe(connection, engine, settings, clock, heartbeat.busy)
     terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
     notices = NoticeGate(engine, partial(_catch_up_for_notices, engine, connection, subscriber, terms))
-    restores = RestoreWatch(kafka, engine, describe_database(engine, clock), clock)
+    restores = RestoreWatch(
+        kafka, engine, describe_database(engine, clock), clock, connection.connected.is_set
+    )
 
     def ready() -> list[str]:
         email_problems = mailbox_problems(settings, mailbox, watched=may_ingest.is_set())

@@ -84,10 +84,19 @@ class RestoreWatch:
     """Compares a database with the topic, and then keeps the topic up to date.
 
     `tried` is set after the first attempt to compare, and `compared` once one has succeeded or the broker has
-    refused the topic. `is_restored` says whether a restore was known before the comparison.
+    refused the topic. `is_restored` says whether a restore was known before the comparison. A restore is
+    reported once the service `is_caught_up` with its own events, which is another way to notice one.
     """
 
-    def __init__(self, kafka: KafkaSettings, engine: Engine, database: WatchedDatabase, clock: Clock) -> None:
+    def __init__(
+        self,
+        kafka: KafkaSettings,
+        engine: Engine,
+        database: WatchedDatabase,
+        clock: Clock,
+        is_caught_up: Callable[[], bool] = lambda: True,
+    ) -> None:
+        self._is_caught_up = is_caught_up
         self._kafka, self._engine, self._database, self._clock = kafka, engine, database, clock
         self._table, self._tables = database.leavers.table, database.leavers.table.metadata
         self._found: dict[str, _Mark] = {}
@@ -185,7 +194,9 @@ class RestoreWatch:
         return {at.table.name for at, mark in marked if _count_rows(connection, at, mark.at) < mark.rows}
 
     async def _report(self) -> bool:
-        """Tells the review of a restore, if there was one. Returns False if support is away."""
+        """Tells the review of a restore, if there was one. Returns False if that has to wait."""
+        if not self._is_caught_up():
+            return False
         if report := await asyncio.to_thread(self._read_unreported):
             report.is_kafka_intact = bool(self._found)
             try:
