@@ -32,6 +32,7 @@ from shared.database.outbox_restore import read_counter
 from shared.web.api import Check
 
 _BACKUP_OLD_MS = 36 * HOUR
+_BACKUP_RETRIED_MS = 150 * MINUTE  # an hourly backup may fail once without waking anybody
 _FAILURE_SHOWN_MS = 4 * DAY  # longer than a weekend: the alert about it may have bounced too
 _MAX_FAILURES_READ = 1_000
 
@@ -61,7 +62,9 @@ def watch_conditions(
 def _find_in_backups(connection: Connection, now: int) -> Iterator[Finding]:
     backed_up_at = read_counter(connection, counters, BACKED_UP_AT)
     if failure := connection.execute(select(backup_failures)).first():
-        case = ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=failure.at)
+        day = failure.at - failure.at % DAY  # however often it fails, staff are alerted once a day
+        waits = 0 <= now - backed_up_at < _BACKUP_RETRIED_MS
+        case = ConditionCase(value=failure.at / SECOND, detail=failure.reason, stage=day, is_pending=waits)
         yield "backup_failed", case
     # While a failure is reported, the next two are only pending: they need no message, and have not ended.
     if backed_up_at and now - backed_up_at > _BACKUP_OLD_MS:

@@ -6,7 +6,7 @@ import pytest
 from sqlalchemy import insert, update
 
 from garant.choices import Role
-from garant.time import HOUR, MINUTE
+from garant.time import DAY, HOUR, MINUTE
 from services.support.notifications.recipients import list_alert_recipients, list_ticket_staff
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, staff
@@ -113,3 +113,17 @@ def test_a_failed_backup_is_a_condition_until_one_succeeds(http, clock):
         assert read_conditions(http) == [("backup_failed", reason)]
     http.post("/backups").raise_for_status()
     assert read_conditions(http) == []
+
+
+def test_hourly_backups_may_fail_once_and_then_alert_once_a_day(http, clock):
+    clock.now += DAY - clock.now % DAY
+    http.post("/backups").raise_for_status()
+    cases = []
+    for _ in range(47):
+        clock.now += HOUR
+        http.post("/backups/failure", json={"reason": "The target is full."}).raise_for_status()
+        cases += next(
+            one["cases"] for one in http.get("/conditions").json() if one["name"] == "backup_failed"
+        )
+    assert [one["is_pending"] for one in cases] == [True] * 2 + [False] * 45
+    assert len({one["stage"] for one in cases}) == 2
