@@ -61,7 +61,7 @@ services:
       - caddy-config:/etc/caddy
       - &backups ${GARANT_BACKUP_FOLDER:-./backups}:/backups
 
-  # Kafka, the services and the console (`garant up`), and the nightly backup.
+  # Kafka, the services and the console (`garant up`), and the hourly backup.
   garant:
     <<: *container
     command: python -m cli.server.compose garant

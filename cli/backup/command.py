@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
@@ -18,6 +19,7 @@ import click
 from cli.archive.storage import ArchiveDamaged, Storage
 from cli.archive.write_archive import BeyondRepair, write_archive
 from cli.backup import databases, dumps, home_files
+from cli.backup.pace import read_pace, record_pace
 from cli.backup.restore import restore_installation
 from cli.backup.settings import BackupSettings
 from cli.backup.target import check_target, last_dump_file, open_target
@@ -32,22 +34,31 @@ from services.status.settings import DATABASE as STATUS_DATABASE
 from shared.clock import wall_clock
 from shared.security.private_files import make_private_folder, write_atomically
 
+_RESTORED_DUMP = ".restored-dump"
+"""The file that names the dump from which this home was restored. That dump is kept like a daily one."""
+
 
 @click.command()
 @click.argument("target", required=False)
 @click.option("--new-archive", is_flag=True, help="Accept a target that does not have the last backup.")
-def backup(target: str | None, new_archive: bool = False) -> None:
+@click.option("--scheduled", is_flag=True, help="Run as the hourly backup, which skips hours if it is slow.")
+def backup(target: str | None, new_archive: bool = False, scheduled: bool = False) -> None:
     """Back up everything to a folder or s3://BUCKET/PREFIX.
 
     TARGET defaults to GARANT_BACKUP_TARGET. Secrets are included only with GARANT_BACKUP_PASSPHRASE.
     """
+    if scheduled and not (pace := read_pace(home_folder())).is_due(time.time()):
+        click.echo(f"No backup is due. {pace.describe()}")
+        return
     signal.signal(signal.SIGTERM, _raise_stopped)
     try:
-        _back_up(target, new_archive)
+        _back_up(target, new_archive, scheduled)
     except Exception as error:
         report_failure(error)
         raise
-    _tell_support(REPORT_BACKUP)
+    if (pace := read_pace(home_folder())).every_hours > 1:
+        click.echo(pace.describe())
+    _tell_support(REPORT_BACKUP, {"every_hours": pace.every_hours} if scheduled else None)
 
 
 def _raise_stopped(*_: object) -> None:
@@ -61,45 +72,58 @@ def report_failure(error: Exception) -> None:
     _tell_support(REPORT_BACKUP_FAILURE, {"reason": str(error)[:1_000] if is_expected else unexpected})
 
 
-def _tell_support(endpoint: Endpoint[None], body: dict[str, str] | None = None) -> None:
+def _tell_support(endpoint: Endpoint[None], body: dict[str, str | int] | None = None) -> None:
     try:
         SUPPORT.call(endpoint, body=body)
     except (OperatorError, OSError) as error:
         click.echo(f"note: the console will not know of this backup. {error}", err=True)
 
 
-def _back_up(target: str | None, new_archive: bool) -> None:
+def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> None:
     home, settings = home_folder().absolute(), BackupSettings()
     target = settings.target if target is None else target
     passphrase, urls = settings.read_passphrase(), databases.find_urls(home)
     if (home / "kafka").exists() and not (read_run(home) or os.environ.get("GARANT_KAFKA_BOOTSTRAP")):
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
-    with _open(target, home) as (storage, folder):
+    with _open(target, home) as (storage, folder), record_pace(home):
         check_target(storage, home, is_default=target == settings.target, new_archive=new_archive)
         salt = os.urandom(16) if passphrase else b""
         dump = dumps.Dump(f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}", str(home), salt)
         dump.signing_keys = databases.read_signing_keys(urls[STATUS_DATABASE])
-        for name in dumps.list_dumps(storage):
+        names = dumps.list_dumps(storage)
+        previous = max((name for name in names if name < dump.name), default="")
+        dump.is_hourly = scheduled and previous[:8] == dump.name[:8]
+        hourly = {dump.name} if dump.is_hourly else set()
+        for name in names:
             with suppress(ArchiveDamaged):
-                theirs = dumps.read_index(storage, name).signing_keys
-                if theirs and theirs.isdisjoint(dump.signing_keys):
+                theirs = dumps.read_index(storage, name)
+                if theirs.signing_keys and theirs.signing_keys.isdisjoint(dump.signing_keys):
                     raise OperatorError(f"{target} belongs to another installation. Use a new target.")
-        dumps.prune_dumps(storage, dump.name, settings.keep)  # so that keeping fewer frees a full target
+                if theirs.is_hourly and name != _read_name(home / _RESTORED_DUMP):
+                    hourly.add(name)
+        dumps.prune_dumps(storage, dump.name, settings.keep, hourly)  # so keeping fewer frees a full target
         for config, url in urls.items():  # first: they must not be newer than Kafka
             databases.copy_database(url, file := folder / f"{config.name}.db", config)
             dump.secrets += databases.split_secrets(file, folder / dumps.SECRETS / file.name)
         dump.secrets += home_files.collect_files(home, folder / "home", folder / dumps.SECRETS / "home")
+        # Only daily runs read the whole archive, and those after a run that found damage beyond repair.
+        quick = dump.is_hourly and previous == _read_name(last_dump_file(storage, home))
         try:
-            write_archive(connect_kafka(), storage, version("garant"), wall_clock(), report_waiting)
+            kafka = connect_kafka()
+            write_archive(kafka, storage, version("garant"), wall_clock(), report_waiting, quick=quick)
         except BeyondRepair:  # damage to old files must not cost today's dump
             dumps.write_dump(storage, dump, folder, passphrase)
             raise
         dumps.write_dump(storage, dump, folder, passphrase)
         write_atomically(last_dump_file(storage, home), dump.name.encode())
-        dumps.prune_dumps(storage, dump.name, settings.keep)
+        dumps.prune_dumps(storage, dump.name, settings.keep, hourly)
     click.echo(f"Backed up to {storage.location} as dump {dump.name}.")
     lacking = ["Without GARANT_BACKUP_PASSPHRASE it has no secrets. After a restore:", *dump.secrets]
     click.echo("Its secrets are encrypted." if passphrase else "\n  ".join(lacking))
+
+
+def _read_name(file: Path) -> str:
+    return file.read_text() if file.exists() else ""
 
 
 @click.command()
@@ -124,6 +148,7 @@ def restore(target: str, name: str | None, without_secrets: bool) -> None:
         for line in restore_installation(storage, home, folder, dump):
             click.echo(line)
         write_atomically(last_dump_file(storage, home), names[-1].encode())
+        write_atomically(home / _RESTORED_DUMP, dump.name.encode())
     if not passphrase:
         click.echo("\n  ".join(["These secrets were not restored:", *dump.secrets]))
     click.echo(f"Restored dump {dump.name}. Start Garant, and run `garant verify`.")

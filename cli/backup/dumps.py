@@ -7,6 +7,7 @@ import os
 import re
 import unicodedata
 import zlib
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from hashlib import sha256
@@ -23,6 +24,7 @@ from garant.errors import OperatorError
 SECRETS = "secrets/"  # the subfolder that is encrypted, or left out
 _PATH = re.compile(r"dumps/(?P<name>\d{8}T\d{6}Z)\.(?:(?P<index>index)|.+\.(?:gz|enc))")
 _PIECE_BYTES, _NONCE_BYTES = 16 * 1024 * 1024, 12
+_HOURLY_KEPT = 3
 
 
 class Dump(Struct, tag=1, tag_field="format"):
@@ -34,6 +36,7 @@ class Dump(Struct, tag=1, tag_field="format"):
     signing_keys: set[str] = set()  # they identify the installation, which keeps them all when it moves
     secrets: list[str] = []  # what a restore without them lacks, in words
     files: dict[str, list[str]] = {}  # the SHA-256 of each piece
+    is_hourly: bool = False  # it was scheduled, and is not its day's first; all others count as daily
 
     def path_of(self, file: str, piece: int) -> str:
         ending = "enc" if file.startswith(SECRETS) else "gz"
@@ -95,9 +98,19 @@ def read_dump(storage: Storage, dump: Dump, folder: Path, passphrase: str) -> No
                 stream.write(gzip.decompress(data))
 
 
-def prune_dumps(storage: Storage, newest: str, keep: int) -> None:
-    """Deletes what is older than `newest`, except for the last `keep` complete dumps."""
-    kept = [name for name in list_dumps(storage) if name <= newest][-keep:]
+def choose_kept(names: Sequence[str], keep: int, hourly: Collection[str]) -> set[str]:
+    """Of `names`, oldest first, the last `keep` daily dumps, and the last three `hourly` ones unless those
+    are older than all of them. A `keep` of 1 leaves only the newest dump, to fit the smallest target."""
+    if keep == 1:
+        return set(names[-1:])
+    daily = [name for name in names if name not in hourly][-keep:]
+    extra = [name for name in names if name in hourly and name > min(daily, default="")]
+    return {*daily, *extra[-_HOURLY_KEPT:]}
+
+
+def prune_dumps(storage: Storage, newest: str, keep: int, hourly: Collection[str] = ()) -> None:
+    """Deletes what is older than `newest`, except for the complete dumps that `choose_kept` names."""
+    kept = choose_kept([name for name in list_dumps(storage) if name <= newest], keep, hourly)
     for path in sorted(storage.list_files(), key=lambda path: not path.endswith(".index")):  # indexes first
         if (match := _PATH.fullmatch(path)) and match["name"] < newest and match["name"] not in kept:
             storage.delete(path)

@@ -28,7 +28,7 @@ def diagnose_backups() -> list[Diagnosis]:
 
 
 def _try_target() -> Diagnosis:
-    from cli.backup import settings, target  # pyarrow is large, and the check may share a pod's memory
+    from cli.backup import pace, settings, target  # pyarrow is large, and the check may share a pod's memory
 
     home, storage = home_folder(), None
     try:
@@ -45,4 +45,6 @@ def _try_target() -> Diagnosis:
             return Diagnosis("warning", f"{path} is on this server's own disk: mount another one there.")
     if not target.last_dump_file(storage, home).exists():  # a misspelt bucket looks like an empty one
         return Diagnosis("warning", f"no backup to {storage.location} is on record yet: run `garant backup`.")
+    if (found := pace.read_pace(home)).every_hours > 1:
+        return Diagnosis("warning", found.describe())
     return Diagnosis("ok", f"{storage.location} has the last backup")

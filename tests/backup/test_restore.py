@@ -103,6 +103,7 @@ def test_an_installation_moves_to_a_new_home_and_on_to_postgresql(
     (new / "support.token").rmdir()
     assert "Invoicing waits" in restore()
     assert (new / "console.token").read_text() == token
+    assert [(new / ".restored-dump").read_text()] == dumps.list_dumps(storage)
     assert read_settings_file(new / "garant.env")["GARANT_SECRET_SHOP"] == 'it\'s "hush"'  # noqa: S105
     with running(environment) as garant:
         elsewhere = garant_in(environment | {"GARANT_BACKUP_TARGET": str(tmp_path / "share")})

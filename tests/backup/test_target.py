@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import time
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -19,6 +20,7 @@ import pytest
 from click.testing import CliRunner
 
 from cli.archive.storage import Storage
+from cli.archive.write_archive import BeyondRepair
 from cli.backup import command, databases, dumps, home_files, target
 from cli.local.ports import free_port
 from cli.main import app
@@ -78,7 +80,7 @@ def backup(monkeypatch: pytest.MonkeyPatch) -> Iterator[Backup]:
         result = CliRunner(env=environment).invoke(app, ["backup", *arguments])
         ((path, body),), Support.reports = Support.reports, []
         assert path == ("/backups/failure" if result.exit_code else "/backups")
-        return body["reason"] if body else ""
+        return body["reason"] if result.exit_code else ""
 
     handler = signal.getsignal(signal.SIGTERM)
     yield run
@@ -156,6 +158,54 @@ def test_keeping_fewer_frees_a_full_target_but_never_costs_the_newest_dump(
     dumps.read_dump(storage, dumps.read_index(storage, newest), tmp_path / "out", "")
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_hourly_dumps_are_extra_and_do_not_read_the_whole_archive(
+    backup: Backup, home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_archive, checked, storage = command.write_archive, [], Storage(str(tmp_path / "share"))
+
+    def run(*times: str, scheduled: bool = True, keep: str = "4", is_damaged: bool = False) -> list[str]:
+        def write(*arguments: Any, quick: bool) -> None:
+            write_archive(*arguments, quick=quick)
+            checked.extend([] if quick else [at])
+            if is_damaged:
+                raise BeyondRepair("An old file is damaged.")
+
+        monkeypatch.setattr(command, "write_archive", write)
+        for at in times:
+            now = datetime.fromisoformat(f"2027-01-{at}:15Z")
+            monkeypatch.setattr(command, "datetime", SimpleNamespace(now=lambda _, now=now: now))
+            assert bool(backup(*["--scheduled"] * scheduled, keep=keep)) == is_damaged
+        return [name[6:11] for name in dumps.list_dumps(storage)]
+
+    run("01T22", "01T23", "05T00", "05T01")
+    (home / ".restored-dump").write_text("20270105T011500Z")
+    run("05T02", scheduled=False)
+    kept = run("05T03", "05T04", "05T05", "05T06")
+    assert kept == ["01T22", "05T00", "05T01", "05T02", "05T04", "05T05", "05T06"]
+    run("06T00", is_damaged=True)
+    run("06T01")
+    assert run("06T02", keep="1") == ["06T02"]
+    assert checked == ["01T22", "05T00", "05T02", "06T00", "06T01"]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_slow_backups_skip_hours_and_say_so_but_always_run_by_hand(
+    backup: Backup, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        "cli.backup.pace.time", SimpleNamespace(time=time.time, monotonic=count(0, 1_000).__next__)
+    )
+    assert not backup("--scheduled")
+    assert "only every 4 hours" in CliRunner().invoke(app, ["backup", "--scheduled"]).output
+    assert Support.reports.pop() == ("/backups", {"every_hours": 4})
+    skipped = CliRunner().invoke(app, ["backup", "--scheduled"])
+    assert (skipped.exit_code, skipped.output[:17], Support.reports) == (0, "No backup is due.", [])
+    assert not backup()
+
+
 def test_wrong_settings_are_reported_as_a_failed_backup(backup: Backup, home: Path) -> None:
     assert "set GARANT_BACKUP_TARGET" in backup(target="")
     assert "GARANT_BACKUP_KEEP" in backup(keep="none")
@@ -222,12 +272,14 @@ def test_the_check_warns_of_a_target_that_does_not_answer_in_time(
 @pytest.mark.slow
 @pytest.mark.usefixtures("s3", "installation")
 def test_the_check_tries_a_bucket(
-    checked: Callable[..., str], backup: Backup, monkeypatch: pytest.MonkeyPatch
+    checked: Callable[..., str], backup: Backup, home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("GARANT_BACKUP_TARGET", "s3://archive/garant")
     assert checked().endswith("is on record yet: run `garant backup`.")
     assert not backup()
     assert checked() == "ok: backups: target: s3://archive/garant has the last backup"
+    (home / ".backup-pace").write_text('{"took_s": [700, 900]}')
+    assert checked().endswith("only every 3 hours.")
     assert checked(GARANT_BACKUP_TARGET="s3://misspelt/garant").startswith("warning")
     assert checked(AWS_SECRET_ACCESS_KEY="wrong").startswith("warning")  # noqa: S106
     assert checked(AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}").startswith("warning")

@@ -8,7 +8,7 @@ import pytest
 from msgspec import structs
 
 from garant.client import SUPPORT
-from garant.client.support.backups import RestoreReview
+from garant.client.support.backups import REPORT_BACKUP, RestoreReview
 from garant.time import DAY
 from services.billing.api import build_api
 from services.billing.tables import BRANDS, activity
@@ -203,3 +203,10 @@ def test_the_checklist_after_a_restore_names_only_what_is_used(console, monkeypa
     checklist = console.get("/today/restore").text.partition("<main")[2].partition("</main>")[0]
     assert "Erasures" in checklist
     assert re.findall("IBAN|Your bank details|ticket", checklist) == words
+
+
+def test_the_system_page_names_the_interval_of_backups_only_while_they_are_slow(console, monkeypatch):
+    monkeypatch.setenv("GARANT_SLA_URL", SUPPORT.url)  # the page asks every service
+    for body, is_slow in (({"every_hours": 3}, True), (None, True), ({"every_hours": 1}, False)):
+        SUPPORT.call(REPORT_BACKUP, body=body)
+        assert ("only every 3 hours" in console.get("/system").text) == is_slow

@@ -41,9 +41,9 @@ def test_only_this_machine_is_relayed(kernel: str, client: str, is_admitted: boo
 
 @pytest.mark.parametrize(
     ("tried", "now", "is_due"),
-    [("01T12:00", "02T03:14", False), ("01T12:00", "02T03:15", True), ("02T03:16", "03T03:14", False)],
+    [("01T12:16", "01T13:14", False), ("01T12:16", "01T13:15", True), ("02T03:16", "01T03:20", True)],
 )
-def test_a_backup_is_due_once_a_night(tried: str, now: str, is_due: bool) -> None:
+def test_a_backup_is_due_once_an_hour(tried: str, now: str, is_due: bool) -> None:
     assert (
         is_backup_due(*(datetime.fromisoformat(f"2027-01-{one}Z").timestamp() for one in (tried, now)))
         == is_due

@@ -1,5 +1,5 @@
-"""Runs `garant backup` every night, as the timer of `garant server` does. That command reports its failure,
-and the support service notices a backup that is missing."""
+"""Runs `garant backup --scheduled` every hour, as the timer of `garant server` does. That command skips hours
+if it is slow and reports its failure, and the support service notices a backup that is missing."""
 
 from __future__ import annotations
 
@@ -8,12 +8,13 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-_DAY_S, _DUE_AT_S = 86_400, 3 * 3_600 + 15 * 60
+_HOUR_S, _DUE_AT_S = 3_600, 15 * 60
+_COMMAND = ("timeout", "20h", "nice", "garant", "backup", "--scheduled")
 
 
 def is_backup_due(tried_s: float, now_s: float) -> bool:
-    """Whether 03:15 UTC has passed since the last attempt, even while Garant was stopped."""
-    return (now_s - _DUE_AT_S) // _DAY_S != (tried_s - _DUE_AT_S) // _DAY_S
+    """Whether a quarter past an hour has come since the last attempt, even while Garant was stopped."""
+    return (now_s - _DUE_AT_S) // _HOUR_S != (tried_s - _DUE_AT_S) // _HOUR_S
 
 
 async def back_up_nightly(home: Path) -> None:
@@ -23,7 +24,7 @@ async def back_up_nightly(home: Path) -> None:
         if not attempt.exists():
             attempt.touch()
         elif is_backup_due(attempt.stat().st_mtime, time.time()):
-            backup = await asyncio.create_subprocess_exec("timeout", "20h", "nice", "garant", "backup")
+            backup = await asyncio.create_subprocess_exec(*_COMMAND)
             try:
                 await backup.wait()
             finally:

@@ -38,6 +38,10 @@ class RestoreReview(Answer):
 
 class BackupState(Answer):
     backed_up_at: Time | None = Field(description="When `garant backup` last succeeded; null: never")
+    every_hours: int | None = Field(
+        default=None,
+        description="The hours between scheduled backups: more than 1 if they are slow, and null if unknown",
+    )
     review: RestoreReview | None = Field(
         description="The items that staff must review after a restore. Null unless a restore awaits "
         "confirmation"
@@ -49,6 +53,6 @@ CONFIRM_REVIEW = Endpoint("DELETE", "/backups/review", NoneType)
 REPORT_RESTORE = Endpoint("POST", "/backups/review", NoneType)
 """Opens the review, because a service has noticed that its database was restored."""
 REPORT_BACKUP = Endpoint("POST", "/backups", NoneType)
-"""Records that a backup has just succeeded. It takes no body."""
+"""Records that a backup has just succeeded. A scheduled one sends a body with `every_hours`."""
 REPORT_BACKUP_FAILURE = Endpoint("POST", "/backups/failure", NoneType)
 """Records that a backup has just failed. Its body has the `reason`, of 1,000 characters at most."""

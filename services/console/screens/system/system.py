@@ -102,6 +102,7 @@ def show(request: StaffRequest) -> Response:
         is_well=not tasks and not any(one.silent_targets for one in agents),
         tasks=tasks,
         backed_up_at=backups and backups.backed_up_at,
+        backup_hours=(backups and backups.every_hours) or 1,
         recipients=setup and setup.alert_recipients,
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,

@@ -15,6 +15,8 @@ from shared.database.outbox_restore import read_counter
 from shared.requests.support.backups import RestoreReport
 from shared.web.api import Text
 
+_EVERY_HOURS = "backup_every_hours"
+
 
 def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["work list"])
@@ -24,18 +26,21 @@ def backup_routes(engine: Engine, clock: Clock) -> APIRouter:
         """The last backup, and what to review after a restore."""
         with read_transaction(engine) as connection:
             at = read_counter(connection, counters, BACKED_UP_AT)
-            return BackupState(backed_up_at=at or None, review=read_review(connection))
+            hours = read_counter(connection, counters, _EVERY_HOURS) or None
+            return BackupState(backed_up_at=at or None, every_hours=hours, review=read_review(connection))
 
     @routes.post("/backups", status_code=204, response_class=Response)
-    def report_backup() -> None:
+    def report_backup(every_hours: Annotated[int | None, Body(embed=True, ge=1, le=24)] = None) -> None:
         """Record that a backup has just succeeded. Staff are alerted once the last one is 36 hours old."""
         with write_transaction(engine) as connection:
             upsert(connection, counters, {"name": BACKED_UP_AT, "last": clock()})
+            if every_hours:
+                upsert(connection, counters, {"name": _EVERY_HOURS, "last": every_hours})
             connection.execute(delete(backup_failures))
 
     @routes.post("/backups/failure", status_code=204, response_class=Response)
     def report_failure(reason: Annotated[Text, Body(embed=True)]) -> None:
-        """Record that a backup has just failed, and why. Staff are alerted."""
+        """Record that a backup has just failed, and why. Staff are alerted unless one succeeded recently."""
         with write_transaction(engine) as connection:
             connection.execute(delete(backup_failures))
             upsert(connection, backup_failures, {"at": clock(), "reason": reason})
