@@ -506,8 +506,10 @@ verify:
 archive:
   # -- Where `garant archive write` keeps the whole history: `s3://BUCKET/PREFIX`, or `/archive`, a volume of yours. Empty is nowhere.
   location: ""
-  # -- When it adds what is new, as in a CronJob. Dump the databases before.
+  # -- When it adds what is new, as in a CronJob: `17 * * * *` loses an hour at most. Dump the databases before.
   schedule: "17 1 * * *"
+  # -- Whether a run checks only the newest files for damage, instead of reading the whole archive.
+  quick: false
   # -- Secret with the keys of the bucket: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`.
   secret: ""
   # -- PersistentVolumeClaim that is mounted at `/archive`.

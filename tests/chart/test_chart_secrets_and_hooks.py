@@ -167,12 +167,16 @@ def test_a_preflight_is_told_what_the_services_are(values: str) -> None:
                     assert told[one["name"]] == one["value"]
 
 
-def test_the_history_is_archived_every_night_where_a_location_is_set() -> None:
+def test_the_history_is_archived_where_a_location_is_set() -> None:
     archived = render("production", "--set", "archive.location=/archive,archive.claim=history")
     spec = named(archived, "CronJob", "garant-archive")["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     assert spec["containers"][0]["args"] == ["archive", "write", "/archive"]
     assert {"name": "archive", "persistentVolumeClaim": {"claimName": "history"}} in spec["volumes"]
     assert ("Secret", "garant-kafka-auditor", False) in sources(spec)
+    quick = render("production", "--set", "archive.location=s3://a/b,archive.quick=true")
+    job = named(quick, "CronJob", "garant-archive")["spec"]
+    assert (job["concurrencyPolicy"], job["startingDeadlineSeconds"]) == ("Forbid", 86_400)
+    assert job["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["args"][-1] == "--quick"
     assert "archive.claim is empty" in refusal("production", "--set", "archive.location=/archive")
     (verify,) = of_kind(render("production"), "CronJob")
     assert verify["metadata"]["name"] == "garant-verify"

@@ -1,4 +1,4 @@
-{{- /* `garant archive write` every night, where a location is configured. The next run goes on where one failed. */}}
+{{- /* `garant archive write` on its schedule, where a location is configured. The next run goes on where one failed. */}}
 {{- if .Values.archive.location }}
 {{- $c := dict "root" . "component" "archive" "user" "auditor" "values" .Values.archive }}
 apiVersion: batch/v1
@@ -10,6 +10,8 @@ metadata:
 spec:
   schedule: {{ .Values.archive.schedule | quote }}
   concurrencyPolicy: Forbid
+  # Kubernetes may give up on a CronJob that has missed 100 runs, and counts only those within this time.
+  startingDeadlineSeconds: 86400
   jobTemplate:
     spec:
       backoffLimit: 1
@@ -27,7 +29,7 @@ spec:
           containers:
             - name: archive
               {{- include "garant.container" $c | nindent 14 }}
-              args: [archive, write, {{ .Values.archive.location | quote }}]
+              args: [archive, write, {{ .Values.archive.location | quote }}{{ if .Values.archive.quick }}, --quick{{ end }}]
               env:
                 {{- include "garant.uniqueEnv" (list $c
                   (include "garant.kafkaEnv" $c)
