@@ -11,10 +11,12 @@ from contextlib import suppress
 from pathlib import Path
 
 import psutil
+import psycopg
 
 from cli.local.trial import find_postgres
 from tests.memory_folder import make_memory_folder
 from tests.plugins.selection import refuse_in_quick_suite
+from tests.waiting import eventually
 
 _SETTINGS = """
 listen_addresses = ''
@@ -70,14 +72,42 @@ class PostgresServer:
         psutil.wait_procs(processes, timeout=10)
         return len(processes)
 
+    def archive_wal(self) -> None:
+        """Restarts it, so that it copies each full WAL segment out of its data folder."""
+        with (self._data / "postgresql.conf").open("a") as file:
+            file.write(f"archive_mode = on\narchive_command = 'cp %p {self._folder}/wal-%f'\n")
+            file.write(f"restore_command = 'cp {self._folder}/wal-%f %p'\n")
+        self._run("pg_ctl", "stop")
+        self.start()
+
+    def take_base_backup(self) -> None:
+        """Copies its data folder without any WAL, so that a recovery depends on the archived segments."""
+        options = ("--host", str(self._folder), "-U", "postgres", "--checkpoint=fast", "--wal-method=none")
+        self._run("pg_basebackup", *options, "--no-sync", data=self._folder / "base")
+
+    def recover_to_latest(self) -> None:
+        """Archives the last segment, loses the data folder, and replays all WAL onto the base backup."""
+        segment = self._query("SELECT pg_walfile_name(pg_switch_wal())")
+        eventually(lambda: (self._data / f"pg_wal/archive_status/{segment}.done").exists())
+        self.kill()
+        shutil.rmtree(self._data)
+        (self._folder / "base").rename(self._data)
+        (self._data / "recovery.signal").touch()
+        self.start()
+        eventually(lambda: not self._query("SELECT pg_is_in_recovery()"))
+
+    def _query(self, statement: str) -> object:
+        with psycopg.connect(host=str(self._folder), user="postgres") as connection:
+            return connection.execute(statement).fetchall()[0][0]
+
     def close(self) -> None:
         """Stops it, and deletes its data."""
         with suppress(subprocess.CalledProcessError):  # it was killed
             self._run("pg_ctl", "stop", "--mode", "immediate")
         shutil.rmtree(self._folder, ignore_errors=True)
 
-    def _run(self, program: str, *arguments: str) -> None:
-        command = [str(find_programs() / program), "-D", str(self._data), *arguments]
+    def _run(self, program: str, *arguments: str, data: Path | None = None) -> None:
+        command = [str(find_programs() / program), "-D", str(data or self._data), *arguments]
         subprocess.run(
             command, user=self._user, cwd=self._folder, check=True, stdout=subprocess.DEVNULL, timeout=120
         )

@@ -47,6 +47,10 @@ class Installation:
         self._start_broker()
         ensure_topics(self.kafka)
 
+    @property
+    def postgres(self) -> PostgresServer:
+        return self._server
+
     def replace_broker(self) -> None:
         """Stop the broker, delete its disk, and start another one on an empty disk."""
         self._broker.stop()
