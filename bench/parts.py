@@ -10,6 +10,7 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from bench import (
+    backup,
     bad_day,
     billing_rest,
     disk,
@@ -153,8 +154,13 @@ def _bad_day(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield bad_day.measure(chosen.flapping, chosen.subscribers, chosen.minutes)
 
 
+def _backup(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    yield backup.measure()
+
+
 PARTS = {
     "one-server": Part(_one_server, (one_server.rows,)),
+    "backup": Part(_backup, (backup.rows,)),
     "bad-day": Part(_bad_day, (bad_day.rows,), ("flapping", "subscribers", "minutes")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
