@@ -42,6 +42,7 @@ from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
 from shared.database.leavers import Leavers, leavers_table
 from shared.database.long_lists import MAX_IN_QUERY as MAX_IN_QUERY
+from shared.database.recovery import PARTLY_REBUILT, PRIMARY, REBUILT, rebuilt_except
 from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
@@ -113,6 +114,7 @@ counters = Table(
     metadata,
     Column("name", String(100), primary_key=True),
     Column("last", _Number, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """The last number of each counter, see `shared.database.next_number`."""
 
@@ -121,6 +123,7 @@ subscriptions = Table(
     metadata,
     Column("subscription", String(200), primary_key=True),
     Column("account", String(200), nullable=False, index=True),
+    info=REBUILT,
 )
 
 subscription_events = Table(
@@ -133,6 +136,7 @@ subscription_events = Table(
     Column("event", Text, nullable=False),
     author_column(),
     UniqueConstraint("subscription", "idempotency_key", name="one_event_per_key"),
+    info=rebuilt_except("idempotency_key"),
 )
 """The events of all subscriptions as JSON. They are published in the order of `sequence`."""
 IS_NOT_USAGE = ~subscription_events.c.event.startswith('{"type":"UsageCharged"')
@@ -144,6 +148,7 @@ outbox = Table(
     Column("sequence", ForeignKey("subscription_events.sequence"), primary_key=True),
     Column("sent_at", _INSTANT),
     Index("outbox_unsent", "sent_at", "sequence"),
+    info=rebuilt_except("sent_at"),
 )
 """When the broker acknowledged each event; NULL: it is not published yet."""
 EVENT_OUTBOX = EventOutbox("billing", SUBSCRIPTION_EVENTS, subscription_events)
@@ -179,6 +184,7 @@ invoices = Table(
     UniqueConstraint("subscription", "term_start", "edition", name="one_invoice_per_edition"),
     Index("invoices_by_end", "term_end", "term_start", "subscription"),
     Index("invoices_by_time", "issued_at"),
+    info=PRIMARY,
 )
 """`edition` counts the invoices of one term: 2 is the replacement of a voided first one. `held` is the credit
 that was held when the invoice was issued, so that it could not be deducted. `document` is what the customer
@@ -199,6 +205,7 @@ credit_notes = Table(
     Column("document", Text, nullable=False),
     author_column(),
     CheckConstraint("total >= 0", name="credit_note_gives"),
+    info=PRIMARY,
 )
 """Credit notes for voided invoices that nothing replaces (`invoice`), and for credit that is left when a
 subscription has ended. Their numbers are in one series with those of invoices."""
@@ -215,6 +222,7 @@ invoice_emails = Table(
     Column("resent_by", String(200)),
     _partial_index("invoice_emails_waiting", "number", "sent_at IS NULL AND problem IS NULL"),
     _partial_index("invoice_emails_failed", "number", "problem <> 'no-address'"),
+    info=PRIMARY,
 )
 """The emails with invoices and credit notes. `sent_at` is when the support service had the email; then
 `recipient` is NULL. `problem` is why there is no email: no-address, no-pdf (a character cannot be
@@ -230,6 +238,7 @@ customers = Table(
     Column("details", Text, nullable=False),
     Column("changed_at", _INSTANT, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """The billing details of accounts as JSON, and the name in them. They are personal data
 and on no topic."""
@@ -249,6 +258,7 @@ sellers = Table(
     Column("details", Text, nullable=False),
     Column("changed_at", BigInteger, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
 
@@ -257,6 +267,7 @@ issuers = Table(
     metadata,
     Column("sequence", _Number, primary_key=True),
     Column("invoiced_here", Boolean, nullable=False),
+    info=PRIMARY,
 )
 """Each choice of who issues the invoices. The last one counts."""
 
@@ -272,6 +283,7 @@ iban_changes = Table(
     Column("new", Text),
     Column("email_due", Boolean, nullable=False),
     Column("chat_due", Boolean, nullable=False),
+    info=PRIMARY,
 )
 """The history of the seller's IBANs, stored or in the file, and which alerts are still to be sent."""
 
@@ -282,6 +294,7 @@ invoice_starts = Table(
     Column("subscription", ForeignKey("subscriptions.subscription"), nullable=False, index=True),
     Column("invoice_from", Date),
     Column("set_at", _INSTANT, nullable=False),
+    info=PRIMARY,
 )
 """For subscriptions that another system invoiced before: the date from which on terms are invoiced here. The
 last row of a subscription counts. NULL: the subscription was restored from Kafka, which does not have that
@@ -292,6 +305,7 @@ product_names = Table(
     metadata,
     Column("subscription", String(200), primary_key=True),
     Column("product", Text, nullable=False),
+    info=PRIMARY,
 )
 """The names by which customers know their subscriptions. They are on no topic."""
 
@@ -303,6 +317,7 @@ usage_fees = Table(
     Column("amount", _AMOUNT, nullable=False),
     Column("at", _INSTANT, nullable=False),
     Column("recorded_at", _INSTANT, nullable=False),
+    info=rebuilt_except("recorded_at"),
 )
 """The `UsageCharged` that applies to each month, whoever has published it."""
 
@@ -311,6 +326,7 @@ column_mappings = Table(
     metadata,
     Column("layout", String(64), primary_key=True),
     Column("mapping", Text, nullable=False),
+    info=PRIMARY,
 )
 """What people have chosen for the columns of imported sheets, as JSON. `layout` is a hash of the headers."""
 
@@ -324,6 +340,7 @@ stripe_sync = Table(
     Column("next_read_at", BigInteger, nullable=False),
     Column("next_compare_at", BigInteger, nullable=False),
     Column("problem", Text),
+    info=PRIMARY,
 )
 """One row while subscriptions are read from Stripe. Until it `is_following`, that is only for the preview."""
 
@@ -333,6 +350,7 @@ stripe_products = Table(
     Column("product", Text, primary_key=True),
     Column("name", Text, nullable=False),
     Column("sla", Text),
+    info=PRIMARY,
 )
 """`sla` is a `ProductSla`; NULL until a person decides."""
 
@@ -345,6 +363,7 @@ stripe_subscriptions = Table(
     Column("has_ended", Boolean, nullable=False),
     Column("pending_since", Date, index=True),
     Column("problem", String(20)),
+    info=PARTLY_REBUILT,
 )
 """Our copy of each subscription at Stripe. From `pending_since` it has yet to be applied, which a `problem`
 holds up."""
@@ -357,6 +376,7 @@ import_holds = Table(
     Column("decision", String(20)),
     Column("decided_by", String(200)),
     CheckConstraint("decision IN ('released', 'invoiced-elsewhere')", name="known_decision"),
+    info=PRIMARY,
 )
 """Subscriptions that had begun when they were imported without `invoice_from`. Their terms that began by
 `imported_on` are not invoiced until `invoice_starts` has a date. `decision` is NULL where somebody gave that
@@ -369,6 +389,7 @@ contact_handovers = Table(
     Column("contacts", Text, nullable=False),
     Column("queued_at", _INSTANT, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """The contacts of imported rows as JSON, until support has them."""
 
@@ -390,6 +411,7 @@ closed_months = Table(
     Column("quarter", Text),
     Column("unmeasured_ms", BigInteger),
     Column("year", Text),
+    info=REBUILT,
 )
 """The months that the SLA service has closed, with their latest figures. `met`: whether the promise in
 `terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter or year that is
@@ -405,6 +427,7 @@ voids = Table(
     Column("reason", Text, nullable=False),
     Column("after_end", Boolean, nullable=False),
     author_column(),
+    info=PARTLY_REBUILT,
 )
 """`after_end`: the subscription had been cancelled, so that the invoice's term no longer began. If it runs on
 after all, the term is invoiced again."""
@@ -428,6 +451,7 @@ invoice_lines = Table(
         " OR (kind = 'price-settlement' AND amount <> 0 AND period IS NOT NULL)",
         name="line_has_its_sign",
     ),
+    info=PRIMARY,
 )
 
 IS_GOODWILL = "cause = 'goodwill'"
@@ -485,6 +509,7 @@ ledger_entries = Table(
         name="settlement_is_signed",
     ),
     CheckConstraint("kind IN ('credit', 'deduction', 'reversal', 'settlement')", name="known_kind"),
+    info=PARTLY_REBUILT,
 )
 
 limit_checks = Table(
@@ -506,6 +531,7 @@ limit_checks = Table(
         "(credit_limit IS NOT NULL) = (hold_reason IS NOT NULL AND hold_reason <> 'held-credit')",
         name="hold_names_its_limit",
     ),
+    info=PARTLY_REBUILT,
 )
 """For each credit revision in the ledger: which daily limit holds it, if any, and the running totals of what
 was granted on that day without being held, to its account and to all accounts."""
@@ -515,6 +541,7 @@ credit_reviews = Table(
     metadata,
     Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
     Column("reason", String(20), nullable=False),
+    info=PARTLY_REBUILT,
 )
 """The credit revisions that a person must review, and why. Only a credit's last revision counts. A row is
 deleted when its reason no longer applies."""
@@ -526,6 +553,7 @@ earlier_reviews = Table(
     Column("entry", ForeignKey("ledger_entries.sequence"), nullable=False, index=True),
     Column("reason", String(20)),
     Column("until", _INSTANT, nullable=False),
+    info=PRIMARY,
 )
 """What `credit_reviews` said of an entry before each change, so that a past day's holds can be read. `reason`
 is NULL where the entry needed no review."""
@@ -535,6 +563,7 @@ unconfirmed_credits = Table(
     metadata,
     Column("credit", String(500), primary_key=True),
     Column("revision", BigInteger, primary_key=True),
+    info=PARTLY_REBUILT,
 )
 """The revisions that may rest on an outage which only a monitor has reported. A row is written before its
 revision is booked, and deleted once the status service has cleared that revision."""
@@ -554,6 +583,7 @@ releases = Table(
     UniqueConstraint("subscription", "release_key", name="one_release_per_key"),
     UniqueConstraint("subscription", "credit", "through_entry", name="one_release_per_hold"),
     CheckConstraint("amount > 0", name="release_gives"),
+    info=PARTLY_REBUILT,
 )
 """Held credits that somebody released. A release covers the credit's revisions up to the ledger entry
 `through_entry`."""
@@ -567,6 +597,7 @@ credit_conditions = Table(
     Column("forfeits", Boolean, nullable=False),
     Column("is_renewed", Boolean),
     CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
+    info=PARTLY_REBUILT,
 )
 """The credit revisions in the ledger that must be claimed (`claim_until` NULL: at any time), or that are
 forfeited when the subscription ends. `is_renewed`: the time to claim runs from a decision of staff."""
@@ -587,17 +618,24 @@ claims = Table(
     Column("recorded_at", _INSTANT, nullable=False),
     UniqueConstraint("subscription", "claim_key", name="one_claim_per_key"),
     Index("claims_by_credit", "subscription", "credit"),
+    info=PARTLY_REBUILT,
 )
 """When customers asked for credits. A claim that came before its credit is not `accepted`. Where it counts
 for a credit later, an accepted copy follows, with the id that it was `made_for`."""
 
 claim_holds = Table(
-    "claim_holds", metadata, Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True)
+    "claim_holds",
+    metadata,
+    Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
+    info=PARTLY_REBUILT,
 )
 """The revisions at which a claim began to wait for approval. Only a release ends the wait."""
 
 write_offs = Table(
-    "write_offs", metadata, Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True)
+    "write_offs",
+    metadata,
+    Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
+    info=PARTLY_REBUILT,
 )
 """The settlements in the ledger that write a forfeited credit off, or reverse that."""
 
@@ -610,6 +648,7 @@ credit_events = Table(
     Column("idempotency_key", String(200)),
     Column("event", Text, nullable=False),
     Column("author", String(200)),
+    info=rebuilt_except("idempotency_key"),
 )
 """What other billing systems learn about credits, as JSON. `author` is who caused the event, if anybody."""
 
@@ -619,6 +658,7 @@ credit_outbox = Table(
     Column("sequence", ForeignKey("credit_events.sequence"), primary_key=True),
     Column("sent_at", _INSTANT),
     Index("credit_outbox_unsent", "sent_at", "sequence"),
+    info=rebuilt_except("sent_at"),
 )
 """When the broker acknowledged each event; NULL: it is not published yet."""
 CREDIT_OUTBOX = EventOutbox(
@@ -646,6 +686,7 @@ credit_transfers = Table(
     Index("credit_transfers_due", "next_attempt_at"),
     _partial_index("credit_transfers_hindered", "number", "problem IS NOT NULL"),
     CheckConstraint("amount >= 0", name="transfer_gives"),
+    info=PARTLY_REBUILT,
 )
 """Credits that another billing system is to deduct, each under a `reference` of its own.
 
@@ -675,6 +716,7 @@ batch_lines = Table(
     author_column(),
     Column("made_at", _INSTANT, nullable=False),
     Index("batch_lines_open", "credit", unique=True, sqlite_where=_IS_OPEN, postgresql_where=_IS_OPEN),
+    info=PARTLY_REBUILT,
 )
 """The credits of batches, each with a frozen `amount` and the `number` of its credit note. `state` is open,
 settled or cancelled. The first line of a batch has the `options` of its last download, as JSON."""
@@ -684,6 +726,7 @@ country_taxes = Table(
     metadata,
     Column("country", String(2), primary_key=True),
     Column("tax", Text, nullable=False),
+    info=PRIMARY,
 )
 """For the files of batches: what the other billing system calls the tax rate of each customer's country."""
 
@@ -696,6 +739,7 @@ credit_links = Table(
     Column("created_at", _INSTANT, nullable=False),
     Column("ended_at", _INSTANT),
     Column("ended_by", String(200)),
+    info=PRIMARY,
 )
 """Links to the pages that explain credits to customers, until somebody switches them off."""
 
@@ -707,12 +751,13 @@ unbooked_events = Table(
     Column("subscription", String(200), nullable=False),
     Column("credit", String(500), nullable=False, index=True),
     Column("settled_by", String(20)),
+    info=PARTLY_REBUILT,
 )
 """Restored events that the ledger does not have yet. `settled_by` is the event's `by`, or what it must have
 been where release 0.1.0 wrote the event; NULL where that cannot be told."""
 
 unconfirmed_restores = Table(
-    "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True)
+    "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True), info=PRIMARY
 )
 """When billing found by itself that documents may be lost, until a person says which number was the last."""
 
@@ -721,6 +766,7 @@ restores = Table(
     metadata,
     Column("restored_at", _INSTANT, primary_key=True),
     Column("intact_until", _INSTANT, nullable=False),
+    info=PRIMARY,
 )
 """When the database was restored, and up to when it had its own records. Later bookings may differ since."""
 
@@ -733,6 +779,7 @@ email_switches = Table(
     Column("changed_at", BigInteger, nullable=False),
     author_column(),
     Column("done_until", BigInteger, nullable=False),
+    info=PRIMARY,
 )
 """A kind without a row is off. Nothing is queued for months that ended by `done_until`."""
 
@@ -743,6 +790,7 @@ statement_queue = Table(
     Column("month", Date, primary_key=True),
     Column("due_at", BigInteger, nullable=False),
     Column("next_attempt_at", BigInteger, nullable=False, index=True),
+    info=PRIMARY,
 )
 """The statements that support does not have yet. `due_at` is when the month should be closed."""
 
@@ -759,6 +807,7 @@ sent_statements = Table(
     Column("outdated_at", BigInteger, index=True),
     Column("requested_at", BigInteger),
     Column("problem", String(20)),
+    info=PARTLY_REBUILT,
 )
 """The statements that were emailed. `summary` is what the last email said and `changes` what differs now,
 both as JSON. A statement is compared again when billing's own data no longer has the hash `basis`, or at
@@ -772,6 +821,7 @@ statement_checks = Table(
     Column("asks_support", Boolean),
     Column("due_at", BigInteger, nullable=False, index=True),
     Column("next_attempt_at", BigInteger, nullable=False, index=True),
+    info=PRIMARY,
 )
 """The queue of accounts whose sent statements are to be compared or corrected. With `asks_support`, support's
 outbox may have statements that `sent_statements` lacks."""
@@ -785,6 +835,7 @@ credit_queue = Table(
     Column("approved_before", BigInteger, nullable=False),
     Column("due_at", BigInteger, nullable=False),
     Column("next_attempt_at", BigInteger, nullable=False, index=True),
+    info=PRIMARY,
     sqlite_autoincrement=True,
 )
 """A row for each change of a credit that support has not heard of; `approved_before` is in hundredths."""
@@ -806,6 +857,7 @@ quarantine = Table(
     Column("times_seen", Integer, nullable=False),
     Column("resolved_at", _INSTANT),
     Column("resolution", Text),
+    info=PARTLY_REBUILT,
 )
 """Credits that contradict the ledger. They are neither booked nor dropped; somebody must decide."""
 
@@ -824,6 +876,7 @@ quota_warnings = Table(
     Column("quota_minutes", Integer, nullable=False),
     Column("recorded_at", _INSTANT, nullable=False),
     CheckConstraint("kind IN ('warned', 'restored')", name="known_warning"),
+    info=rebuilt_except("recorded_at"),
 )
 """When the use of a support quota crossed a threshold (warned), and when it fell below it again
 (restored)."""
@@ -834,6 +887,7 @@ change_log = Table(
     Column("sequence", _Number, primary_key=True),
     Column("subscription", String(200), nullable=False),
     Column("nonce", BigInteger, nullable=False),
+    info=PRIMARY,
 )
 """The subscriptions of the last 50,000 changes, in the order of their commits; see `change_cache.py`. Only
 triggers write it. The random `nonce` tells a row from one that gets the same number after a restore."""

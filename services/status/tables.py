@@ -29,6 +29,7 @@ from shared.database.address_hashes import hash_key_table
 from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.leavers import Leavers, leavers_table
+from shared.database.recovery import PARTLY_REBUILT, PRIMARY
 from shared.profile.brand_store import BrandStore
 
 metadata = MetaData()
@@ -52,6 +53,7 @@ incidents = Table(
     Column("withdrawn_at", BigInteger),
     Column("general_audiences", JSON(none_as_null=True)),
     CheckConstraint("impact IN ('none', 'minor', 'major', 'critical')", name="known_impact"),
+    info=PRIMARY,
 )
 """What staff write about. `title` is by language; `components` are public ids. See `Incident`."""
 
@@ -73,6 +75,7 @@ incident_updates = Table(
     CheckConstraint(
         "status IN ('investigating', 'identified', 'monitoring', 'resolved')", name="known_status"
     ),
+    info=PRIMARY,
 )
 """What staff wrote, in the order in which they did; `text` by language. `request_digest` (SHA-256) tells
 whether an idempotency key comes again with the same request."""
@@ -93,6 +96,7 @@ maintenance_changes = Table(
     Column("notify_subscribers", Boolean, nullable=False, server_default=true()),
     Column("notify_customers", Boolean, nullable=False, server_default=false()),
     CheckConstraint("action IN ('planned', 'changed', 'cancelled')", name="known_action"),
+    info=PRIMARY,
 )
 """What staff did to planned maintenance. The last plan or change has the texts that the page shows (as they
 were written, by language); the times are on `uptime.changes`."""
@@ -103,6 +107,7 @@ published_terms = Table(
     Column("version", String(200), primary_key=True),
     Column("at", BigInteger, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """Who published which terms in the console. The terms themselves are on `terms.events`."""
 
@@ -111,6 +116,7 @@ declared_targets = Table(
     metadata,
     Column("target", String(200), primary_key=True),
     Column("event", Text, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """How agents probe each target: its last `TargetDeclared`."""
 
@@ -119,6 +125,7 @@ announced = Table(
     metadata,
     Column("key", String(200), primary_key=True),
     Column("at", BigInteger, nullable=False, index=True),
+    info=PRIMARY,
 )
 """The changes of the page that were seen, whether anybody was notified or not: nobody is notified twice."""
 FEED_REVISIONS = "feed-revisions"
@@ -134,6 +141,7 @@ subscription_requests = Table(
     Column("components", JSON(none_as_null=True)),
     Column("requested_at", BigInteger, nullable=False, index=True),
     Column("subscriber", String(64)),
+    info=PRIMARY,
 )
 """Who asked to be notified, and must confirm it within 48 hours. `components`: public ids, NULL for all.
 `subscriber`: who came of it."""
@@ -149,6 +157,7 @@ subscribers = Table(
     Column("unsubscribe_token", String(64), nullable=False, unique=True),
     Column("subscribed_at", BigInteger),
     Column("signed_up_at", BigInteger),
+    info=PRIMARY,
 )
 """Who is notified by email of what happens after `confirmed_at`. For somebody who was imported, that is the
 time of the import, and `subscribed_at` the time that the file gave. `signed_up_at` is when the person last
@@ -164,6 +173,7 @@ counters = Table(
     metadata,
     Column("name", String(100), primary_key=True),
     Column("last", BigInteger, nullable=False),
+    info=PRIMARY,
 )
 """The times of a restore, until support has them for its review."""
 
@@ -176,6 +186,7 @@ notifications = Table(
     Column("body", JSON),
     Column("due_at", BigInteger, nullable=False, index=True),
     CheckConstraint("purpose IN ('confirm', 'change', 'erase')", name="known_purpose"),
+    info=PRIMARY,
 )
 """Requests that the support service still has to get: an email to `recipient` (a subscription request or a
 subscriber), or the order to erase what it knows of that recipient. A row goes when support has answered."""
@@ -196,6 +207,7 @@ webhooks = Table(
     Column("format", String(20), nullable=False, server_default="json"),
     Column("language", String(2), nullable=False, server_default="en"),
     Column("paused_until", BigInteger, nullable=False, server_default="0"),
+    info=PRIMARY,
 )
 """Where changes are posted to. `stopped`: why nothing is posted any more. `announcements`: whether it gets
 the page's; `alerts`: the kinds of alerts to staff that it gets, NULL for none. `paused_until`: the end of
@@ -217,6 +229,7 @@ webhook_calls = Table(
     CheckConstraint("state IN ('waiting', 'delivered', 'given up')", name="known_call_state"),
     Index("webhook_calls_due", "state", "next_attempt_at"),
     Index("webhook_calls_of", "hook", "created_at"),
+    info=PRIMARY,
 )
 """What is posted to a webhook. `call` is the header webhook-id. `created_at` gives the order of a webhook's
 waiting calls. Calls that ended are kept for 30 days."""
@@ -229,6 +242,7 @@ signing_keys = Table(
     Column("private_key", String(64)),
     Column("used_from", BigInteger),
     Column("retired_at", BigInteger),
+    info=PRIMARY,
 )
 """The keys that sign evidence: see `PublicKey`. Only the current one may have a `private_key`, in hex."""
 
@@ -240,6 +254,7 @@ alerts = Table(
     Column("body", Text, nullable=False),
     Column("email", String(20), nullable=False, index=True),
     Column("reason", Text, nullable=False),
+    info=PRIMARY,
 )
 """The alerts to staff of the last 30 days. `body` is the `StaffAlert` as JSON; `email` says what became of
 its emails, and `reason` why."""
@@ -251,6 +266,7 @@ alert_checkpoints = Table(
     Column("subject", String(500), primary_key=True),
     Column("value", Text, nullable=False),
     Column("at", BigInteger, nullable=False),
+    info=PRIMARY,
 )
 """How far staff were alerted about each target, ticket and subscription: nothing is sent twice. `value` is
 JSON, and `at` when it was written."""
@@ -260,6 +276,7 @@ conditions = Table(
     metadata,
     Column("name", String(100), primary_key=True),
     Column("cases", Text, nullable=False),
+    info=PRIMARY,
 )
 """The conditions that hold, and how far staff were told of them. `cases` is a `TrackedCondition` as JSON."""
 
@@ -270,6 +287,7 @@ lone_votes = Table(
     Column("down_at", BigInteger, primary_key=True),
     Column("since", BigInteger, nullable=False),
     Column("monitors", JSON, nullable=False),
+    info=PRIMARY,
 )
 """The outages in which only the locations `monitors` voted down from `since` on. `down_at` is the instant of
 the target's change to down."""
@@ -280,6 +298,7 @@ expired_outages = Table(
     Column("target", String(200), primary_key=True),
     Column("down_at", BigInteger, primary_key=True),
     Column("monitor", String(200), primary_key=True),
+    info=PRIMARY,
 )
 """The outages that `monitor` stopped repeating without reporting their end. `down_at` is the instant of the
 target's last change to down before that."""

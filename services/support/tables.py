@@ -37,6 +37,7 @@ from shared.database.author_column import author_column
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
 from shared.database.leavers import Leavers, leavers_table
+from shared.database.recovery import PARTLY_REBUILT, PRIMARY, REBUILT, rebuilt_except
 from shared.terms.store import terms_records_table
 from shared.topics import TICKET_EVENTS
 
@@ -87,6 +88,7 @@ counters = Table(
     metadata,
     Column("name", String(100), primary_key=True),
     Column("last", _Number, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """The last number given out for emails, tickets and events, without gaps: a counter's row stays locked until
 the transaction that got a number ends. "notifications.begin" is an instant: nobody is notified of what was
@@ -112,6 +114,7 @@ contacts = Table(
     Column("opt_out_token", String(64)),
     Column("opted_out_at", BigInteger),
     Index("contacts_by_opt_out_token", "opt_out_token", unique=True),
+    info=PRIMARY,
 )
 """A person of a customer. `subscription`: the one this person writes about, where the account has several;
 `notifications`: whether warnings and notices go to this person; `removed_at`: when this person left;
@@ -127,6 +130,7 @@ addresses = Table(
     Column("address", String(254), primary_key=True),
     Column("contact", ForeignKey("contacts.contact"), nullable=False, index=True),
     Column("place", Integer, nullable=False),
+    info=PRIMARY,
 )
 """The addresses that contacts write from, in lower case. We write to the one whose `place` is 0."""
 
@@ -143,6 +147,7 @@ customer_domains = Table(
     Column("domain", String(253), primary_key=True),
     Column("account", String(200), primary_key=True, index=True),
     author_column(),
+    info=PRIMARY,
 )
 """The email domains that staff have added to customers, in lower case."""
 
@@ -155,6 +160,7 @@ sign_in_links = Table(
     Column("created_at", BigInteger, nullable=False, index=True),
     Column("page", Text, nullable=False),
     Column("revoked", Boolean, nullable=False),
+    info=PRIMARY,
 )
 """The unused links to the portal of the last day, by the SHA-256 of their secrets. `address_digest` is that
 of the address that one went to, and `page` where it leads. `revoked`: staff could read it in an email."""
@@ -166,6 +172,7 @@ portal_sessions = Table(
     Column("contact", ForeignKey("contacts.contact"), nullable=False, index=True),
     Column("address_digest", String(64), nullable=False),
     Column("created_at", BigInteger, nullable=False, index=True),
+    info=PRIMARY,
 )
 """Who is signed in to the portal, by the SHA-256 of the secret in the cookie."""
 
@@ -178,6 +185,7 @@ subscriptions = Table(
     Column("starts_on", Date, nullable=False),
     Column("ends_on", Date),
     Column("plan", String(200)),
+    info=REBUILT,
 )
 """The subscriptions, from subscription.events; `ends_on` is exclusive, and `plan` the one it started with."""
 
@@ -188,6 +196,7 @@ plan_changes = Table(
     Column("account", String(200), primary_key=True),
     Column("effective_on", Date, primary_key=True),
     Column("plan", String(200)),
+    info=REBUILT,
 )
 """Which plan a subscription has from a date on, from subscription.events; NULL: the base of the terms."""
 
@@ -206,6 +215,7 @@ quotas = Table(
     Column("quota_minutes", Integer, nullable=False),
     Column("used_minutes", Integer, nullable=False),
     Column("warned", String(200), nullable=False),
+    info=REBUILT,
 )
 """How much of each year's quota is used, from sla.quota; `warned` are the thresholds that are crossed,
 "75,90"."""
@@ -255,6 +265,7 @@ tickets = Table(
     Index("tickets_by_kind", "kind"),
     CheckConstraint("status IN ('open', 'closed', 'withdrawn')", name="known_status"),
     CheckConstraint("response IN ('waiting', 'at-risk', 'met', 'missed', 'late')", name="known_response"),
+    info=PARTLY_REBUILT,
 )
 """The tickets as they are now. `number` counts them, and is their key in `ticket_words`. `origin`: where one
 came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0: none), `due_at`,
@@ -273,6 +284,7 @@ recent_outages = Table(
     metadata,
     Column("row", Integer, primary_key=True, autoincrement=False),
     Column("report", Text, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """The status service's last `RecentOutages` (JSON), in one row."""
 
@@ -281,6 +293,7 @@ ticket_words = Table(
     metadata,
     Column("rowid", _Number, key="number", primary_key=True, autoincrement=False),
     Column("words", Text),
+    info=PARTLY_REBUILT,
 )
 """Every word of each ticket, see `full_text.py`. On SQLite it is a virtual table (FTS5), which has no other
 key than `rowid`; on PostgreSQL it has an index where the extension pg_trgm may be used."""
@@ -293,6 +306,7 @@ notes = Table(
     Column("at", BigInteger, nullable=False),
     Column("text", Text),
     author_column(),
+    info=PRIMARY,
 )
 """What staff wrote down about a ticket, such as what was said on the phone. No customer sees it."""
 
@@ -303,6 +317,7 @@ note_attachments = Table(
     Column("number", Integer, primary_key=True, autoincrement=False),
     Column("name", Text, nullable=False),
     Column("content", LargeBinary, nullable=False),
+    info=PRIMARY,
 )
 """The files that staff put with a note; `number` counts from 1."""
 
@@ -313,6 +328,7 @@ viewers = Table(
     Column("person", String(200), primary_key=True),
     Column("seen_at", BigInteger, nullable=False),
     Column("typed_at", BigInteger),
+    info=PRIMARY,
 )
 """Which of our staff look at a ticket now, and when they last typed there."""
 
@@ -325,6 +341,7 @@ ticket_events = Table(
     Column("idempotency_key", String(200), unique=True),
     Column("event", Text, nullable=False),
     author_column(),
+    info=rebuilt_except("idempotency_key"),
 )
 """The events of tickets as they are published (JSON), in the order of `sequence`, and who caused them."""
 
@@ -334,6 +351,7 @@ outbox = Table(
     Column("sequence", ForeignKey("ticket_events.sequence"), primary_key=True, autoincrement=False),
     Column("sent_at", BigInteger),
     Index("outbox_unsent", "sent_at", "sequence"),
+    info=rebuilt_except("sent_at"),
 )
 """When Kafka acknowledged each event; NULL: it is still to be published."""
 EVENT_OUTBOX = EventOutbox("support", TICKET_EVENTS, ticket_events)
@@ -346,6 +364,7 @@ work_entries = Table(
     Column("minutes", Integer, nullable=False),
     Column("at", BigInteger, nullable=False),
     Column("description", Text),
+    info=PARTLY_REBUILT,
 )
 """The work on each ticket, after corrections. The customer reads the `description`, which no event has."""
 
@@ -385,6 +404,7 @@ messages = Table(
         name="known_state",
     ),
     Index("messages_by_state", "state", "message"),
+    info=PARTLY_REBUILT,
 )
 """Every email that came in, and what became of it. For an email that came by SMTP or LMTP, `uid` is its own
 number. `automatic` is the kind of machine that wrote it, NULL for a person. `contact` is also the subscriber
@@ -401,6 +421,7 @@ participant_choices = Table(
     Column("gets_replies", Boolean),
     Column("left_after", BigInteger, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """What was decided about somebody in a ticket, by the SHA-256 of the address. `gets_replies` is staff's
 choice, NULL without one. Emails up to number `left_after` no longer bring this person in: the ticket went to
@@ -411,6 +432,7 @@ raw_messages = Table(
     metadata,
     Column("message", ForeignKey("messages.message"), primary_key=True),
     Column("data", LargeBinary),
+    info=PARTLY_REBUILT,
 )
 """Each email as it was received, compressed (zlib)."""
 
@@ -420,6 +442,7 @@ mailbox_positions = Table(
     Column("mailbox", String(300), primary_key=True),
     Column("uidvalidity", BigInteger, primary_key=True),
     Column("uid", BigInteger, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """The highest UID that was ingested from each mailbox, stored in the same transaction."""
 
@@ -434,6 +457,7 @@ mailbox_connections = Table(
     Column("uidvalidity", BigInteger, nullable=False),
     Column("connected_at", BigInteger, nullable=False),
     Column("last_uid", BigInteger, nullable=False),
+    info=PRIMARY,
 )
 """`last_uid` is the highest UID that the folder had when it was first opened with this UIDVALIDITY.
 
@@ -449,6 +473,7 @@ mailbox_backlog = Table(
     Column("received_at", BigInteger, nullable=False),
     Column("state", String(20), nullable=False),
     Index("mailbox_backlog_by_state", "mailbox", "state", "uid"),
+    info=PRIMARY,
 )
 """The emails below a mailbox's position that were not ingested."""
 
@@ -457,6 +482,7 @@ ticket_message_ids = Table(
     metadata,
     Column("digest", String(64), primary_key=True),
     Column("ticket", ForeignKey("tickets.ticket"), nullable=False),
+    info=PARTLY_REBUILT,
 )
 """SHA-256 of the Message-ID of every email about a ticket, received or sent; replies refer to these."""
 
@@ -467,6 +493,7 @@ desk_tickets = zammad_tickets = Table(
     Column("updated_at", BigInteger, nullable=False),
     Column("organization", String(200), index=True),
     Column("matched_account", String(200)),
+    info=PARTLY_REBUILT,
 )
 """The tickets of every help desk; the table has its name from the first. A report older than `updated_at`
 changes neither severity, kind nor state. `matched_account` is the account that an organization gave it."""
@@ -479,6 +506,7 @@ organizations = Table(
     Column("external_id", Text, nullable=False),
     Column("account", String(200)),
     Column("preset", String(200)),
+    info=PARTLY_REBUILT,
 )
 """The companies in help desks. The `account` that staff chose comes before the `preset` of the settings."""
 
@@ -493,6 +521,7 @@ desk_polls = Table(
     Column("listed_at", BigInteger, nullable=False),
     Column("complete_at", BigInteger, nullable=False),
     Column("problem", Text, nullable=False),
+    info=PRIMARY,
 )
 """Where polling each help desk stands; see `PollStatus`. `retries` are the tickets before the `cursor` that
 failed. `listed_at` is when all organizations were last read, or 0."""
@@ -546,6 +575,7 @@ outgoing_emails = Table(
     ),
     _partial_index("outgoing_emails_bases", "series IS NOT NULL", "series"),
     _partial_index("outgoing_emails_to_be_packed", TO_BE_PACKED, "state", "purpose", "created_at"),
+    info=PRIMARY,
 )
 """Every email that we send. `data` is the whole email as it goes to our mail relay. `deferred_at` is when the
 relay first asked us to try again later; `return_token` is the part of the return address by which a bounce of
@@ -564,12 +594,13 @@ staff_email_tickets = Table(
     Column("ticket", String(200), primary_key=True, index=True),
     Column("severity", String(20), nullable=False),
     Column("subject_digest", String(64), nullable=False, index=True),
+    info=PRIMARY,
 )
 """The tickets that each of the `outgoing_emails` to staff names, with the severity that they had then.
 `subject_digest` is the SHA-256 of the email's subject, by which a reply without references is recognised."""
 
 ticket_email_opt_outs = Table(
-    "ticket_email_opt_outs", metadata, Column("digest", String(64), primary_key=True)
+    "ticket_email_opt_outs", metadata, Column("digest", String(64), primary_key=True), info=PRIMARY
 )
 """The staff who want no emails about new tickets and replies, by the SHA-256 of their address."""
 
@@ -578,6 +609,7 @@ customer_names = Table(
     metadata,
     Column("account", String(200), primary_key=True),
     Column("name", Text, nullable=False),
+    info=PARTLY_REBUILT,
 )
 """Billing's names of the customers, for emails to staff. Billing replaces them all when one changes or is
 erased."""
@@ -590,6 +622,7 @@ staff = Table(
     Column("email", String(254)),
     Column("roles", JSON(none_as_null=True)),
     Column("invited", Boolean, nullable=False, server_default=false()),
+    info=PRIMARY,
 )
 """Our own staff, by the id that events and the columns for authors hold. `roles` is a list: NULL where they
 are unknown, empty after a removal. Only people who were `invited` can sign in by a link."""
@@ -602,6 +635,7 @@ staff_links = Table(
     Column("browser_digest", String(64)),
     Column("created_at", BigInteger, nullable=False),
     Column("revoked", Boolean, nullable=False),
+    info=PRIMARY,
 )
 """Like `sign_in_links`, for the console. A link without `browser_digest` works in any browser."""
 
@@ -612,6 +646,7 @@ staff_sessions = Table(
     Column("person", String(200), nullable=False),
     Column("created_at", BigInteger, nullable=False),
     Column("ends_at", BigInteger),
+    info=PRIMARY,
 )
 """Like `portal_sessions`, for the console. The portal's routes read neither of these two tables. Only a
 session of somebody who chose to stay signed in has `ends_at`."""
@@ -621,6 +656,7 @@ staff_signatures = Table(
     metadata,
     Column("person", String(200), primary_key=True),
     Column("text", Text, nullable=False),
+    info=PRIMARY,
 )
 """What each member of staff has written to stand below their replies."""
 
@@ -631,6 +667,7 @@ reply_templates = Table(
     Column("language", String(2), primary_key=True),
     Column("title", String(100), nullable=False),
     Column("text", Text, nullable=False),
+    info=PRIMARY,
 )
 """What staff often answer, in each language. The migration adds the first ones."""
 
@@ -640,6 +677,7 @@ terms = Table(
     Column("version", String(200), primary_key=True),
     Column("effective_on", Date, primary_key=True),
     Column("document", Text, nullable=False),
+    info=REBUILT,
 )
 """The terms of service as they were published (JSON), for the emails that announce them."""
 
@@ -660,6 +698,7 @@ notifications = Table(
         "state IN ('pending', 'no-recipient', 'written', 'cancelled')", name="known_notification_state"
     ),
     Index("notifications_due", "state", "next_attempt_at"),
+    info=PARTLY_REBUILT,
 )
 """What customers or staff have to be told of, with the event (JSON) that caused it. Its emails are written
 not before `next_attempt_at`; `reason` says why it still waits, or why it was cancelled."""
@@ -674,6 +713,7 @@ announced_credits = Table(
     Column("revision", Integer, nullable=False),
     Column("total", BigInteger),
     Column("must_be_claimed", Boolean, nullable=False),
+    info=PRIMARY,
 )
 """What the last email about each credit said. `total` is in hundredths; NULL: it named no amount."""
 
@@ -698,6 +738,7 @@ rejections = Table(
     Column("resolved_by", String(200)),
     CheckConstraint("kind IN ('rejected', 'unreadable')", name="known_rejection_kind"),
     Index("rejections_open", "resolved_at", "rejection"),
+    info=PARTLY_REBUILT,
 )
 """Events that had no effect, each once. `topic`, `partition` and `offset` say where the event itself is."""
 
@@ -707,11 +748,16 @@ rejection_offsets = Table(
     Column("topic", String(249), primary_key=True),
     Column("offset", BigInteger, nullable=False),
     Column("digest", String(64), nullable=False),
+    info=REBUILT,
 )
 """The last record that was read of `sla.rejected` and of `dead.letters`."""
 
 profile = Table(
-    "profile", metadata, Column("field", String(20), primary_key=True), Column("value", Text, nullable=False)
+    "profile",
+    metadata,
+    Column("field", String(20), primary_key=True),
+    Column("value", Text, nullable=False),
+    info=PRIMARY,
 )
 """The vendor's profile, with a row for each field."""
 
@@ -720,6 +766,7 @@ backup_failures = Table(
     metadata,
     Column("at", BigInteger, primary_key=True, autoincrement=False),
     Column("reason", Text, nullable=False),
+    info=PRIMARY,
 )
 """Why the last backup failed. It has one row at most, and none once a backup has succeeded."""
 
@@ -729,6 +776,7 @@ skipped_steps = Table(
     Column("step", String(20), primary_key=True),
     Column("skipped_at", BigInteger, nullable=False),
     author_column(),
+    info=PRIMARY,
 )
 """The steps of the setup that staff do not need."""
 
@@ -737,6 +785,7 @@ refresh_tokens = Table(
     metadata,
     Column("digest", String(64), primary_key=True),
     Column("encrypted", Text, nullable=False),
+    info=PRIMARY,
 )
 """The mail provider's newest refresh token, encrypted."""
 

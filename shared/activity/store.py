@@ -10,6 +10,7 @@ from sqlalchemy import BigInteger, Column, Index, MetaData, String, Table
 
 from garant.text import blank_unprintable
 from shared.activity.actions import id_field
+from shared.database.recovery import PARTLY_REBUILT
 
 _LENGTHS = {"author": 200, "subject": 500, "account": 200, "reason": 1_000}
 
@@ -25,6 +26,7 @@ def activity_table(metadata: MetaData) -> Table:
         *(Column(name, String(length)) for name, length in _LENGTHS.items()),
         Index("activity_by_time", "at", "id"),
         Index("activity_by_account", "account", "at"),
+        info=PARTLY_REBUILT,
     )
 
 

@@ -10,12 +10,13 @@ from hashlib import sha256
 from sqlalchemy import Column, Connection, MetaData, String, Table, select
 
 from shared.database import insert_missing
+from shared.database.recovery import PRIMARY
 
 
 def hash_key_table(metadata: MetaData) -> Table:
     """The table with the random key, in hex. A migration makes the key, so every dump has it."""
     purpose = Column("purpose", String(20), primary_key=True)
-    return Table("hash_keys", metadata, purpose, Column("secret", String(64), nullable=False))
+    return Table("hash_keys", metadata, purpose, Column("secret", String(64), nullable=False), info=PRIMARY)
 
 
 def load_hasher(connection: Connection, keys: Table) -> Callable[[str], str]:

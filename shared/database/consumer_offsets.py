@@ -14,6 +14,7 @@ from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
 from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
 
 from shared.database import read_transaction, upsert_all, write_transaction
+from shared.database.recovery import REBUILT
 from shared.kafka.connection import KafkaConnection
 from shared.kafka.subscribe import BatchHandler, commit_offsets, subscribe_batches
 from shared.kafka.topic_reader import FOLLOWER_WAIT_MS, Batch, check_next_offsets, next_offsets_of
@@ -28,6 +29,7 @@ def offsets_table(metadata: MetaData) -> Table:
         metadata,
         Column("partition", String(300), primary_key=True),
         Column("offset", BigInteger, nullable=False),
+        info=REBUILT,
     )
 
 

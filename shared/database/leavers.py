@@ -13,6 +13,7 @@ from sqlalchemy import BigInteger, Boolean, Column, Connection, Index, MetaData,
 from shared.database import upsert_all
 from shared.database.address_hashes import load_hasher
 from shared.database.long_lists import select_in
+from shared.database.recovery import rebuilt_except
 
 
 def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
@@ -26,6 +27,7 @@ def leavers_table(metadata: MetaData, name: str = "leavers") -> Table:
         Column("has_returned", Boolean, nullable=False, server_default=false()),
         Column("is_published", Boolean, nullable=False, server_default=false()),
         Index(f"{name}_unpublished", "is_published"),
+        info=rebuilt_except("at", "is_published"),
     )
 
 

@@ -12,6 +12,7 @@ from sqlalchemy import Column, Connection, Engine, Integer, MetaData, Table, Tex
 
 from garant.client.support.profile import GET_BRAND, Brand
 from shared.database import insert_missing, read_transaction, write_transaction
+from shared.database.recovery import PARTLY_REBUILT
 from shared.locales.locale import format_for_country
 from shared.profile.reader import ASK_EVERY_S
 from shared.web.support_client import SupportAway, SupportClient
@@ -22,7 +23,8 @@ class BrandStore:
 
     def __init__(self, metadata: MetaData) -> None:
         self._version = Column("version", Integer, primary_key=True, autoincrement=False)
-        self._table = Table("brands", metadata, self._version, Column("brand", Text, nullable=False))
+        brand = Column("brand", Text, nullable=False)
+        self._table = Table("brands", metadata, self._version, brand, info=PARTLY_REBUILT)
         self._newest = select(self._table.c.brand).order_by(self._version.desc()).limit(1)
 
     def current_version(self, connection: Connection) -> int:

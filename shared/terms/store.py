@@ -30,6 +30,7 @@ from garant.events import TermsPublished
 from garant.events.codec import Undecodable, decode_event
 from garant.time import plausible_instant
 from shared.database import lock_name, upsert_all
+from shared.database.recovery import REBUILT
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 
@@ -50,6 +51,7 @@ def terms_records_table(metadata: MetaData) -> Table:
         Column("offset", BigInteger, primary_key=True, autoincrement=False),
         Column("appended_at", BigInteger, nullable=False),
         Column("value", LargeBinary, nullable=False),
+        info=REBUILT,
     )
 
 
