@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from rich.console import Console
-from sqlalchemy import create_engine, make_url, text
+from sqlalchemy import NullPool, Table, create_engine, make_url, select, text
 
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import HOST, free_port
@@ -34,10 +34,11 @@ _TOKEN = "token-of-the-tests"  # noqa: S105
 
 
 class Installation:
-    """The SLA service, billing, support and the status page."""
+    """The SLA service, billing, support and the status page. `settings` are added to the environment of
+    the services and commands that start from then on."""
 
-    def __init__(self, home: Path) -> None:
-        self.home = home
+    def __init__(self, home: Path, settings: Mapping[str, str] | None = None) -> None:
+        self.home, self.settings = home, dict(settings or {})
         self._running: dict[str, GarantProcess] = {}
         self._ports = {name: free_port() for name in SERVICES} | {"status_public": free_port()}
         self._server = PostgresServer()
@@ -59,7 +60,9 @@ class Installation:
 
     def _start_broker(self) -> None:
         self._broker = start_local_kafka(self.home / "kafka", free_port(), fetch_kafka(Console(quiet=True)))
-        self.kafka = KafkaSettings(bootstrap=self._broker.bootstrap)
+        self.kafka = KafkaSettings(
+            bootstrap=self._broker.bootstrap, target_partitions=4, account_partitions=3
+        )
 
     def start(self, *names: str) -> None:
         """Start services that do not run, all by default. Return once they are ready."""
@@ -77,10 +80,10 @@ class Installation:
 
     def request(self, service: str, method: str, path: str, body: Any = None) -> Any:
         """What the API of a service answers; it must succeed."""
-        url, headers = f"http://{HOST}:{self._ports[service]}{path}", {"Authorization": f"Bearer {_TOKEN}"}
-        response = send_request(method, url, body, headers)
+        headers = {"Authorization": f"Bearer {_TOKEN}", "Garant-Author": "vera"}
+        response = send_request(method, self._address(service) + path, body, headers)
         assert response.status < 300, response.text
-        return response.json()
+        return response.json() if response.text else None
 
     def garant(self, *arguments: str) -> str:
         """What a command prints; it must succeed."""
@@ -109,6 +112,13 @@ class Installation:
             self._run_postgres(
                 "pg_restore", "--exit-on-error", f"--dbname={self._url(name)}", self._dump_file(name)
             )
+
+    def rows(self, database: str, *tables: Table) -> dict[str, list[dict[str, Any]]]:
+        """The rows of these tables, by the table's name and in the order of their keys."""
+        engine = create_engine(make_url(self._server.url).set(database=database), poolclass=NullPool)
+        with engine.connect() as connection:
+            queries = {table.name: select(table).order_by(*table.primary_key) for table in tables}
+            return {name: [row._asdict() for row in connection.execute(one)] for name, one in queries.items()}
 
     def publish(self, *events: Event) -> None:
         asyncio.run(publish_events(self.kafka, events, "/test"))
@@ -145,18 +155,27 @@ class Installation:
             **foreign_environment(),
             "GARANT_HOME": str(self.home),
             "GARANT_KAFKA_BOOTSTRAP": self.kafka.bootstrap,
+            "GARANT_KAFKA_TARGET_PARTITIONS": str(self.kafka.target_partitions),
+            "GARANT_KAFKA_ACCOUNT_PARTITIONS": str(self.kafka.account_partitions),
             "GARANT_SLA_PORT": str(self._ports["sla"]),
             "GARANT_SLA_UPTIME_SNAPSHOT_EVERY_S": "0.5",
             "GARANT_SLA_SNAPSHOT_EVERY_S": "1",
             "GARANT_BILLING_ISSUE_EVERY_S": "3600",
             "GARANT_STATUS_PORT": str(self._ports["status_public"]),
+            "GARANT_STATUS_PUBLIC_URL": self._address("status_public"),
         }
+        for call in ("STATUS_SUPPORT", "BILLING_SUPPORT", "BILLING_STATUS"):
+            environment[f"GARANT_{call}_URL"] = self._address(call.partition("_")[2].lower())
+            environment[f"GARANT_{call}_TOKEN"] = _TOKEN
         for name in DATABASES:
             port = "GARANT_STATUS_API_PORT" if name == "status" else f"GARANT_{name.upper()}_PORT"
             environment[port] = str(self._ports[name])
             environment[f"GARANT_{name.upper()}_TOKEN"] = _TOKEN
             environment[f"GARANT_{name.upper()}_DATABASE_URL"] = self._url(name)
-        return environment
+        return environment | self.settings
+
+    def _address(self, name: str) -> str:
+        return f"http://{HOST}:{self._ports[name]}"
 
     def _is_ready(self, name: str, path: str) -> bool:
         assert self._running[name].poll() is None, self._log(name).read_text()
