@@ -13,14 +13,16 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
+from typing import get_args
 
 import click
 
+from cli.archive.align_database import Service
 from cli.archive.storage import ArchiveDamaged, Storage
 from cli.archive.write_archive import BeyondRepair, write_archive
 from cli.backup import databases, dumps, home_files
 from cli.backup.pace import read_pace, record_pace
-from cli.backup.restore import restore_installation
+from cli.backup.restore import restore_installation, restore_one_database
 from cli.backup.settings import BackupSettings
 from cli.backup.target import check_target, last_dump_file, open_target
 from cli.local.find_broker import connect_kafka, report_waiting
@@ -130,7 +132,10 @@ def _read_name(file: Path) -> str:
 @click.argument("target", default=lambda: BackupSettings().target)
 @click.option("--dump", "name", metavar="NAME", help="The dump to restore. Default: the newest.")
 @click.option("--without-secrets", is_flag=True, help="Restore all else, if the passphrase is lost.")
-def restore(target: str, name: str | None, without_secrets: bool) -> None:
+@click.option(
+    "--only", type=click.Choice(get_args(Service)), help="Restore one lost database, and keep all else."
+)
+def restore(target: str, name: str | None, without_secrets: bool, only: Service | None = None) -> None:
     """Restore a backup into a new GARANT_HOME, or empty servers."""
     home, passphrase = home_folder().absolute(), ""
     with _open(target, home) as (storage, folder):
@@ -145,9 +150,12 @@ def restore(target: str, name: str | None, without_secrets: bool) -> None:
             dumps.read_dump(storage, dump, folder, passphrase)
         except ArchiveDamaged as error:
             raise ArchiveDamaged(f"{error} Nothing was restored. --dump takes: {', '.join(names)}") from None
-        for line in restore_installation(storage, home, folder, dump):
-            click.echo(line)
-        write_atomically(last_dump_file(storage, home), names[-1].encode())
+        if only:
+            restore_one_database(home, folder, only)
+        else:
+            for line in restore_installation(storage, home, folder, dump):
+                click.echo(line)
+            write_atomically(last_dump_file(storage, home), names[-1].encode())
         write_atomically(home / _RESTORED_DUMP, dump.name.encode())
     if not passphrase:
         click.echo("\n  ".join(["These secrets were not restored:", *dump.secrets]))

@@ -65,6 +65,22 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
         marker.unlink()
 
 
+def restore_one_database(home: Path, folder: Path, service: str) -> None:
+    """Fills the empty database of a stopped service, which catches up with Kafka when it starts. Raises
+    NotEmpty."""
+    config, url = next(
+        (config, url) for config, url in databases.find_urls(home).items() if config.name == service
+    )
+    with lock_home(home):
+        if any(home.glob(f"{service}.db*")) or not databases.is_empty(url, config):
+            raise NotEmpty(
+                f"The {service} database still exists. Move {home / service}.db* away or, on PostgreSQL, "
+                f"set {config.setting} to an empty database."
+            )
+        databases.prepare_dump(dump := folder / f"{service}.db", folder / SECRETS / dump.name, config)
+        databases.copy_database(dump, url, config)
+
+
 def _claim_databases(
     home: Path, urls: Mapping[DatabaseConfig, str], dump: str, earlier: list[str]
 ) -> Iterator[str]:

@@ -18,6 +18,7 @@ from garant.client.support.backups import GET_BACKUPS
 from services.billing.tables import BILLING_DATABASE
 from shared.runtime.settings_file import read_settings_file
 from tests.archive.conftest import s3  # noqa: F401
+from tests.commands.helper import refusal, run
 from tests.garant_up import garant_in, new_environment, running, running_with_history
 from tests.upgrade.releases import database_settings, empty_databases, unpack
 
@@ -54,6 +55,25 @@ def test_the_databases_of_a_release_go_to_postgresql_and_back_unchanged(tmp_path
     assert ("credit_queue", 41) in query(tmp_path / "billing.db", "SELECT * FROM sqlite_sequence")
     search = "SELECT rowid FROM ticket_words WHERE words LIKE '%the%'"
     assert query(tmp_path / "support.db", search) == query(home / "support.db", search) != []
+
+
+@pytest.mark.slow
+def test_one_lost_database_is_restored_beside_the_others(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    home, target = unpack("0.2.0", "home", tmp_path), tmp_path / "target"
+    monkeypatch.setenv("GARANT_HOME", str(home))
+    (folder := tmp_path / "dump").mkdir()
+    for config in databases.find_urls(home):
+        databases.copy_database(home / f"{config.name}.db", folder / f"{config.name}.db", config)
+    dumps.write_dump(Storage(str(target)), dumps.Dump("20270105T031500Z", str(home), b""), folder, "")
+    invoices, support = read_tables(home / "billing.db")["invoices"], (home / "support.db").read_bytes()
+    assert "billing database still exists" in refusal("restore --only billing", str(target))
+    for file in home.glob("billing.db*"):
+        file.unlink()
+    assert "Start Garant" in run("restore --only billing", str(target)).output
+    assert read_tables(home / "billing.db")["invoices"] == invoices != set()
+    assert (home / "support.db").read_bytes() == support
 
 
 @pytest.mark.scenario

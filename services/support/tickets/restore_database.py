@@ -14,7 +14,12 @@ import structlog
 from sqlalchemy import Engine
 
 from garant.events import TicketOpened
-from services.support.installation.backups.review import DUMPED_AT, note_for_review, start_review
+from services.support.installation.backups.review import (
+    DUMPED_AT,
+    is_review_open,
+    note_for_review,
+    start_review,
+)
 from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions
 from services.support.tickets.restored_tickets import apply_lost_events
@@ -43,13 +48,15 @@ its old thread would go to another customer."""
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
     """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync where a person has to
-    decide: Kafka is the older one, or the database has no events at all. That may be a wrong URL, and
-    nobody would notice that all texts and contacts are missing."""
+    decide: Kafka is the older one, or the database has no events and is not known to be a restored one.
+    That may be a wrong URL, and nobody would notice that all texts and contacts are missing."""
     try:
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
     except DatabaseBehind:
         with read_transaction(engine) as connection:
-            if not read_counter(connection, counters, EVENT_OUTBOX.topic.name):
+            if not (
+                read_counter(connection, counters, EVENT_OUTBOX.topic.name) or is_review_open(connection)
+            ):
                 raise
         report = restore_database(kafka, engine, clock, publishes_again=False)
         log.warning("support.database.restored", report=report)
