@@ -94,6 +94,11 @@ counters = Table(
 the transaction that got a number ends. "notifications.begin" is an instant: nobody is notified of what was
 recorded before it. The names that begin with "news." are the instants of the last emails about new tickets
 and replies."""
+HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
+"""The counters of an open review: when any database was last restored, and when support's own was."""
+REREAD_SINCE, REREAD_UNTIL = "reread.since", "reread.until"
+"""The counters with the period whose emails the last restore may have lost. They outlast the review, which
+can be confirmed before the mailbox is read."""
 
 contacts = Table(
     "contacts",

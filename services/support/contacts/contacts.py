@@ -16,7 +16,7 @@ from garant.errors import Conflict, InvalidRequest, NotFound
 from services.support.contacts.opt_outs import record_opt_out
 from services.support.email.sending.outbox import cancel_waiting
 from services.support.email.sending.sending_limits import is_held
-from services.support.installation.backups.review import are_links_paused
+from services.support.installation.backups.review import is_own_database_restored
 from services.support.installation.sign_in.sessions import end_access
 from services.support.tables import ERASURES, OPT_OUTS, addresses, contacts, outgoing_emails
 from shared.database import Clock, lock_name, upsert
@@ -61,7 +61,7 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock, *, keep_o
         "author": current_author(),
     }
     names = [contact.contact, *contact.addresses]
-    if existing is None and are_links_paused(connection, for_staff=True) and OPT_OUTS.find(connection, names):
+    if existing is None and is_own_database_restored(connection) and OPT_OUTS.find(connection, names):
         # Staff are entering a contact again whom a restore has lost, and cannot know of the opt-out.
         contact, keep_opt_out = replace(contact, incident_emails=False), False
     if not keep_opt_out:

@@ -116,8 +116,8 @@ def move_to_account(
 
 
 def find_ticket_id(connection: Connection, name: str, origin: str | None = None) -> str:
-    """The first of `name`, `name.2`, `name.3`... that is free, or is a ticket with this `origin`, or is
-    a restored one, of which only the desk is known."""
+    """The first of `name`, `name.2`, `name.3`... that is free, or is a ticket with this `origin`. A ticket
+    that was restored from Kafka fits too, if it is of the same help desk."""
     wanted = (None, origin, origin and origin[: origin.index("/") + 1])
     ids, origins = chain([name], (f"{name}.{number}" for number in count(2))), select(tickets.c.origin)
     return next(one for one in ids if connection.scalar(origins.filter_by(ticket=one)) in wanted)

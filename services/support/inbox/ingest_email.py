@@ -130,8 +130,10 @@ def _handle_email(
     connection: Connection, settings: SupportSettings, email: ReceivedEmail, number: int, clock: Clock
 ) -> HandledEmail:
     """Decide what becomes of email `number`, and do it, in the caller's transaction."""
-    erasures = ERASURES.find(connection, (email.sender, email.content_digest))
-    if any(at > email.received_at for at in erasures.values()):  # a restore has us read it again
+    names = email.sender, email.content_digest, *email.parsed.recipients
+    # Only after a restore, which has us read the mailbox again, is an email much older than an erasure.
+    erased = {name for name, at in ERASURES.find(connection, names).items() if at > email.received_at}
+    if not erased.isdisjoint(names[:2]):
         return HandledEmail("discarded", ERASED, erased=True)
     message_id = email.parsed.message_id
     if message_id and email.sender == settings.address.lower() and is_own_message(connection, message_id):
@@ -145,7 +147,10 @@ def _handle_email(
     decision = classify_email(email, context, settings)
     if email.fetched.uid != NO_UID:
         decision = revise_decision(connection, email, context, decision)
-    return apply_decision(connection, settings, email, number, context, decision, clock)
+    handled = apply_decision(connection, settings, email, number, context, decision, clock)
+    if erased and handled.state in ("opened", "joined"):  # a customer's email stays, but adds no copies
+        return replace(handled, is_repeated=True)
+    return replace(handled, reason=ERASED, erased=True) if erased else handled
 
 
 def apply_decision(

@@ -14,8 +14,7 @@ from garant.events import TicketReopened
 from services.support.inbox.classify_email import Decision
 from services.support.inbox.email_context import EmailContext
 from services.support.inbox.received_email import ReceivedEmail
-from services.support.installation.backups.review import RESTORED_AT
-from services.support.tables import counters
+from services.support.tables import REREAD_SINCE, REREAD_UNTIL, counters
 from services.support.tickets.requester import choose_account
 from services.support.tickets.restored_tickets import LAST_RESTORED_AT, find_restored_ticket
 from services.support.tickets.ticket_events import get_ticket
@@ -35,12 +34,17 @@ def revise_decision(
         is_in_doubt = not (opens or (isinstance(decision.event, TicketReopened) and decision.event.at == at))
         if ticket := find_restored_ticket(connection, account, at, is_in_doubt=is_in_doubt):
             return Decision("opened", "it returned to its ticket after a restore", ticket, is_repeated=True)
+    if (
+        not read_counter(connection, counters, REREAD_SINCE)
+        <= at
+        < read_counter(connection, counters, REREAD_UNTIL)
+    ):
+        return decision
     if at > read_counter(connection, counters, LAST_RESTORED_AT):
-        # A follow-up causes no event, and its ticket may have been merged, or its sender added, since.
+        # These two cause no event. A follow-up's ticket may have been merged, or its sender added, since.
         is_follow_up = opens and any(one.status != "closed" for one in context.tickets)
-        return (
-            _IN_DOUBT if is_follow_up and at < read_counter(connection, counters, RESTORED_AT) else decision
-        )
+        is_second_answer = decision.forward and get_ticket(connection, decision.ticket or "").responded_at
+        return _IN_DOUBT if is_follow_up or is_second_answer else decision
     if opens:
         return _IN_DOUBT
     if decision.ticket is not None and decision.event is not None:

@@ -16,6 +16,7 @@ from sqlalchemy import Engine
 from garant.events import TicketOpened
 from services.support.installation.backups.review import (
     DUMPED_AT,
+    add_to_review,
     is_review_open,
     note_for_review,
     start_review,
@@ -24,7 +25,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions
 from services.support.tickets.restored_tickets import apply_lost_events
 from shared.clock import wall_clock
-from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.database import Clock, insert_missing, lock_name, read_transaction, write_transaction
 from shared.database.counters import next_numbers
 from shared.database.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
 from shared.database.outbox_restore import (
@@ -36,6 +37,7 @@ from shared.database.outbox_restore import (
     read_counter,
     take_lost_events,
 )
+from shared.requests.support.backups import RestoreReport
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()
@@ -73,11 +75,15 @@ def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
         return report
 
 
-def pause_sign_in(home: Path, dumped_at: int) -> None:
-    """Gives the review of a stopped support the dump's time (ms), and pauses customers' links too."""
+def pause_sign_in(home: Path, dumped_at: int, others: Sequence[str] = ()) -> None:
+    """Opens the review of a stopped support with the dump's time (ms), and pauses customers' links too.
+    `others` are the services whose databases were restored with it."""
     database = open_stopped_database(SupportSettings().engine_url(home), SUPPORT_DATABASE)
     with database as engine, write_transaction(engine) as connection:
         start_review(connection, wall_clock())
+        for other in others:
+            report = {"database": other, "restored_at": wall_clock(), "since": dumped_at}
+            add_to_review(connection, RestoreReport.model_validate(report))
         insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
 
 
@@ -90,6 +96,7 @@ def restore_database(
         check_consumed(kafka, connection, positions, "support")
     published = list(read_published(kafka, EVENT_OUTBOX))
     with write_transaction(engine) as connection:
+        lock_name(connection, "contacts")  # before any ticket, as everybody else does
         lost = take_lost_events(connection, EVENT_OUTBOX, published)
         again = publish_again(connection, EVENT_OUTBOX, published) if publishes_again else 0
         changed = apply_lost_events(connection, lost)

@@ -35,7 +35,7 @@ from shared.database.outbox_restore import advance_counter, store_event
 RESTORED = "restored"
 """The provisional origin. That of a help desk's ticket is the desk's name and a slash."""
 DESK_NAMES = ("zammad", "zendesk")
-LAST_RESTORED_AT = "restore.last_event_at"
+LAST_RESTORED_AT = "reread.last_event_at"
 """The counter that holds when the last restored event was recorded (ms). The lost database worked until then
 at least."""
 

@@ -19,7 +19,7 @@ from services.support.help_desks.registry import HELP_DESKS
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.store import HandledEmail
 from services.support.settings import SupportSettings
-from services.support.tables import counters, messages, outgoing_emails, tickets, work_entries
+from services.support.tables import ERASURES, counters, messages, outgoing_emails, tickets, work_entries
 from services.support.tickets.restored_tickets import DESK_NAMES
 from shared.database import write_transaction
 from shared.database.outbox_check import PublishedEvent
@@ -248,3 +248,41 @@ def test_a_ticket_without_its_text_gets_a_recipient_when_the_customer_writes(sto
     story.write(f"Re: Your request [{ticket}]")
     story.do(f"/tickets/{ticket}/response", text="Hello")
     assert [row.recipient for row in story.rows(outgoing_emails)] == [ANNA]
+
+
+def test_confirming_the_review_before_the_mailbox_is_read_changes_nothing(story: Story) -> None:
+    story.write("Export")
+    story.write("Re: Export [T-000001]")
+    story.write("Re: Export [T-000001]", sender=STAFF)
+    story.do("/tickets/T-000001/close")
+    story.wait(HOUR)
+    restore(story.engine, story.dump, story.clock())
+    assert story.http.delete("/backups/review").is_success
+    assert [one.state for one in story.read()] == ["opened", "joined", "staff"]
+    assert story.columns("status") == [("closed",)]
+    assert story.rows(outgoing_emails) == []
+
+
+def test_a_second_answer_by_email_is_not_forwarded_again(story: Story) -> None:
+    story.write("Export")
+    story.write("Re: Export [T-000001]", sender=STAFF)
+    story.dump = dump_tables(story.engine)
+    story.write("Re: Export [T-000001]", text="One more thing.", sender=STAFF)
+    assert [one.state for one in story.restore()] == ["quarantined"]
+
+
+def test_emails_that_name_somebody_erased_since_do_not_bring_the_person_back(story: Story) -> None:
+    eva = "eva@demo.example"
+    story.write("Export")
+    story.dump = dump_tables(story.engine)
+    story.write("Re: Export [T-000001]", more=[f"Cc: {eva}"])
+    story.write("Re: Export [T-000001]", text="Dear Eva", sender=STAFF, to=eva)
+    erased_at = story.clock() + MINUTE
+    story.wait(HOUR)
+    restore(story.engine, story.dump, story.clock())
+    with write_transaction(story.engine) as connection:
+        ERASURES.add(connection, [eva], erased_at)
+    story.read()
+    assert [row.text is None for row in sorted(story.rows(messages))] == [False, False, True]
+    story.do("/tickets/T-000001/response", text="Hello")
+    assert {row.recipient for row in story.rows(outgoing_emails)} == {ANNA}

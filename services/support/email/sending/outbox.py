@@ -30,6 +30,7 @@ from services.support.email.sending.sending_limits import (
     AUTOMATIC,
     BULK,
     BULK_ORDER,
+    LAST_RESTORE,
     fit_into_budget,
     is_held,
 )
@@ -70,6 +71,7 @@ _columns, _earlier = outgoing_emails.c, outgoing_emails.alias().c
 _WOULD_OVERTAKE = _columns.purpose.in_(AUTOMATIC) & exists().where(
     _earlier.recipient == _columns.recipient,
     _earlier.created_at.between(_columns.created_at - GIVE_UP_MS, _columns.created_at - 1),
+    _earlier.created_at > LAST_RESTORE,  # one that is held is dropped if it is overtaken
     # With the plain columns, the database would search all waiting emails instead of the recipient's.
     (_earlier.state + _earlier.purpose) == "waiting" + _columns.purpose,
 )

@@ -12,7 +12,7 @@ from sqlalchemy import ColumnElement, Connection, func, select
 
 from garant.time import DAY, MINUTE
 from services.support.mail_servers.options import SendingLimits
-from services.support.tables import counters, outgoing_emails
+from services.support.tables import HELD_UNTIL, RESTORED_AT, counters, outgoing_emails
 
 _DOCUMENTS = ("invoice", "credit-note", "terms")
 _REPORTS = ("statement", "credit")
@@ -24,12 +24,12 @@ CONFIRMATIONS = ("status-confirm",)
 BULK_ORDER = (_DOCUMENTS, _BY_STAFF, _REPORTS, AUTOMATIC, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
-HELD_UNTIL, RESTORED_AT = "restore.held_until", "restore.at"
-"""The counters of an open review: when any database was last restored, and when support's own was."""
 _WRITTEN_AGAIN = ("terms", *_REPORTS)
 """These follow from events, so they are written a second time if our database has lost them."""
 
 _c = outgoing_emails.c
+LAST_RESTORE = func.coalesce(select(counters.c.last).filter_by(name=HELD_UNTIL).scalar_subquery(), 0)
+"""The time of the restore that awaits review in SQL, or 0."""
 
 _BULK_PERCENT = 75
 _AUTOMATIC_PERCENT = 25  # a part of the bulk share, so the rest is left however much components flap
@@ -37,10 +37,9 @@ _CONFIRMATION_PERCENT = 5
 
 
 def is_held(also_until: int = 0) -> ColumnElement[bool]:
-    """The condition of the bulk emails that wait for the review of a restore, or were written up to
-    `also_until` (ms)."""
-    until = select(counters.c.last).filter_by(name=HELD_UNTIL).scalar_subquery()
-    is_old = (_c.created_at <= func.coalesce(until, 0)) | (_c.created_at <= also_until)
+    """An SQL condition that selects the emails which wait for the review of a restore, and also all bulk
+    emails that were written up to `also_until` (ms)."""
+    is_old = (_c.created_at <= LAST_RESTORE) | (_c.created_at <= also_until)
     may_be_repeat = _c.purpose.in_(_WRITTEN_AGAIN) & select(counters).filter_by(name=RESTORED_AT).exists()
     return (_c.purpose.in_(BULK) & is_old) | may_be_repeat
 

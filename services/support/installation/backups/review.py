@@ -10,18 +10,16 @@ from sqlalchemy import Connection, delete, exists, func, select
 
 from garant.client.support.backups import RestoreReview
 from services.support.email.sending.outbox import cancel_waiting
-from services.support.email.sending.sending_limits import (
-    HELD_UNTIL,
-    TO_SUBSCRIBERS,
-    is_held,
-)
-from services.support.email.sending.sending_limits import (
-    RESTORED_AT as RESTORED_AT,
-)
+from services.support.email.sending.sending_limits import AUTOMATIC, TO_SUBSCRIBERS, is_held
 from services.support.tables import (
+    HELD_UNTIL,
+    REREAD_SINCE,
+    REREAD_UNTIL,
+    RESTORED_AT,
     activity,
     backup_failures,
     counters,
+    messages,
     metadata,
     outgoing_emails,
     portal_sessions,
@@ -30,7 +28,7 @@ from services.support.tables import (
     staff_sessions,
 )
 from shared.activity.store import activity_row
-from shared.database import insert_missing, lock_name, upsert
+from shared.database import insert_missing, lock_name, upsert, upsert_all
 from shared.database.outbox_restore import advance_counter, read_counter
 from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import note_restored
@@ -49,6 +47,14 @@ def start_review(connection: Connection, now: int) -> None:
         connection.execute(delete(table))
     connection.execute(delete(counters).where(counters.c.name == BACKED_UP_AT))  # it was the old server's
     insert_missing(connection, counters, [{"name": RESTORED_AT, "last": now}])
+    last_read = connection.scalar(
+        select(func.max(messages.c.received_at)).where(messages.c.received_at <= now)
+    )
+    upsert_all(
+        connection,
+        counters,
+        [{"name": REREAD_SINCE, "last": last_read or 0}, {"name": REREAD_UNTIL, "last": now}],
+    )
     add_to_review(connection, note_restored(connection, metadata, "support", now))
 
 
@@ -60,10 +66,11 @@ def add_to_review(connection: Connection, report: RestoreReport) -> None:
 
 
 def end_review(connection: Connection, *, discard_news: bool) -> None:
-    """Lets the waiting emails go, except those about an incident whose recipient has had later news of it.
-    With `discard_news`, none about incidents and maintenance goes."""
+    """Lets the waiting emails go, except news that their recipient has had a later email about. With
+    `discard_news`, no email about incidents and maintenance goes."""
     c, later = outgoing_emails.c, outgoing_emails.alias().c
-    is_later = later.recipient == c.recipient, later.incident == c.incident, later.created_at > c.created_at
+    is_same = (later.incident == c.incident) | (later.purpose.in_(AUTOMATIC) & c.purpose.in_(AUTOMATIC))
+    is_later = later.recipient == c.recipient, is_same, later.created_at > c.created_at
     is_outdated = (
         c.purpose.in_(TO_SUBSCRIBERS)
         if discard_news
@@ -76,6 +83,11 @@ def end_review(connection: Connection, *, discard_news: bool) -> None:
 def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
     """Staff wait after every restore of support, or a removed admin could return and confirm the review."""
     return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
+
+
+def is_own_database_restored(connection: Connection) -> bool:
+    """Whether the open review, if any, is about support's database."""
+    return bool(read_counter(connection, counters, RESTORED_AT))
 
 
 def is_review_open(connection: Connection) -> bool:
@@ -110,10 +122,7 @@ def read_review(connection: Connection) -> RestoreReview | None:
         is_portal_paused=DUMPED_AT in state,
         tickets=list_noted("ticket.lost"),
         signed_in=list_noted("contact.signed_in"),
-        # `garant restore` has restored them all, although the others may not have started yet.
-        databases=sorted(is_intact)
-        if is_intact and DUMPED_AT not in state
-        else ["billing", "status", "support"],
+        databases=sorted(is_intact) or ["billing", "status", "support"],
         is_kafka_intact=bool(is_intact) and all(is_intact.values()),
         waiting_emails=connection.scalar(held) or 0,
     )
