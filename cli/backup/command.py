@@ -151,7 +151,7 @@ def restore(target: str, name: str | None, without_secrets: bool, only: Service 
         except ArchiveDamaged as error:
             raise ArchiveDamaged(f"{error} Nothing was restored. --dump takes: {', '.join(names)}") from None
         if only:
-            restore_one_database(home, folder, only)
+            restore_one_database(home, folder, dump, only)
         else:
             for line in restore_installation(storage, home, folder, dump):
                 click.echo(line)

@@ -9,6 +9,7 @@ import unicodedata
 import zlib
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
@@ -37,6 +38,11 @@ class Dump(Struct, tag=1, tag_field="format"):
     secrets: list[str] = []  # what a restore without them lacks, in words
     files: dict[str, list[str]] = {}  # the SHA-256 of each piece
     is_hourly: bool = False  # it was scheduled, and is not its day's first; all others count as daily
+
+    @property
+    def dumped_at(self) -> int:
+        """The time in its name (ms)."""
+        return int(datetime.fromisoformat(self.name).timestamp()) * 1_000
 
     def path_of(self, file: str, piece: int) -> str:
         ending = "enc" if file.startswith(SECRETS) else "gz"

@@ -6,7 +6,6 @@ import os
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from datetime import datetime
 from pathlib import Path
 
 from cli.archive.align_database import align_database
@@ -19,6 +18,9 @@ from cli.backup.dumps import SECRETS, Dump
 from cli.format1.brokers import open_new_kafka
 from cli.local.find_broker import report_waiting
 from cli.local.run_state import UNFINISHED_RESTORE, lock_home
+from services.billing.restore.hold import hold_invoicing
+from services.status import restore_watch as status
+from services.support.tickets.restore_database import pause_sign_in
 from shared.database import DatabaseConfig, parsed_url, redacted_url
 from shared.runtime.failpoints import failpoint
 from shared.runtime.settings_file import SETTINGS_FILE, update_settings_file
@@ -33,7 +35,6 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
     manifest, marker, urls = read_manifest(storage), home / UNFINISHED_RESTORE, databases.find_urls(home)
     shutil.copytree(folder / SECRETS / "home", folder / "home", dirs_exist_ok=True)
     settings = home_files.read_new_settings(folder / "home", dump.home, home)
-    dumped_at = int(datetime.fromisoformat(dump.name).timestamp()) * 1_000
     content = f"{dump.name} secrets={any((folder / SECRETS).glob('*.db'))}"
     for config in urls:
         databases.prepare_dump(folder / f"{config.name}.db", folder / SECRETS / f"{config.name}.db", config)
@@ -57,17 +58,17 @@ def restore_installation(storage: Storage, home: Path, folder: Path, dump: Dump)
             for name in settings:
                 if name.startswith("GARANT_BILLING_"):  # how it aligns depends on who issues the invoices
                     os.environ.setdefault(name, settings[name])
-            yield align_database(kafka, "billing", dumped_at=dumped_at)
+            yield align_database(kafka, "billing", dumped_at=dump.dumped_at)
             align_database(kafka, "status")
             yield align_database(kafka, "support")
-        yield hold_after_restore(dumped_at)
+        yield hold_after_restore(dump.dumped_at)
         update_settings_file(home / SETTINGS_FILE, settings)
         marker.unlink()
 
 
-def restore_one_database(home: Path, folder: Path, service: str) -> None:
-    """Fills the empty database of a stopped service, which catches up with Kafka when it starts. Raises
-    NotEmpty."""
+def restore_one_database(home: Path, folder: Path, dump: Dump, service: str) -> None:
+    """Fills the empty database of a stopped service, and notes the restore in it. The service catches up
+    with Kafka when it starts. Raises NotEmpty."""
     config, url = next(
         (config, url) for config, url in databases.find_urls(home).items() if config.name == service
     )
@@ -77,8 +78,14 @@ def restore_one_database(home: Path, folder: Path, service: str) -> None:
                 f"The {service} database still exists. Move {home / service}.db* away or, on PostgreSQL, "
                 f"set {config.setting} to an empty database."
             )
-        databases.prepare_dump(dump := folder / f"{service}.db", folder / SECRETS / dump.name, config)
-        databases.copy_database(dump, url, config)
+        databases.prepare_dump(file := folder / f"{service}.db", folder / SECRETS / file.name, config)
+        databases.copy_database(file, url, config)
+        if service == "billing":
+            hold_invoicing(home, dump.dumped_at)
+        elif service == "support":
+            pause_sign_in(home, dump.dumped_at)
+        else:
+            status.align_stopped(home)
 
 
 def _claim_databases(

@@ -74,6 +74,14 @@ def test_one_lost_database_is_restored_beside_the_others(
     assert "Start Garant" in run("restore --only billing", str(target)).output
     assert read_tables(home / "billing.db")["invoices"] == invoices != set()
     assert (home / "support.db").read_bytes() == support
+    assert query(home / "billing.db", "SELECT count(*) FROM unconfirmed_restores") != [(0,)]
+    for service in ("billing", "status", "support"):
+        for file in home.glob(f"{service}.db*"):
+            file.unlink()
+        run(f"restore --only {service}", str(target))
+        assert query(
+            home / f"{service}.db", "SELECT subject FROM activity WHERE action = 'restore.noticed'"
+        ) == [(service,)]
 
 
 @pytest.mark.scenario

@@ -167,7 +167,8 @@ def _release(
 def _find_unclaimed(
     connection: Connection, event: CreditApproved, is_waiting: bool = False
 ) -> Row[Any] | None:
-    """Returns the conditions of the revision in `event`, if it lacks a claim that it needs or waits with."""
+    """Returns the claim deadline of the revision in `event` if the database lacks its claim. The revision
+    must need a claim, unless the event says that a claim `is_waiting`."""
     c, claim = ledger_entries.c, claims.c
     is_approval = (c.total == event.total) | (event.amount > 0)  # a declined part is not in the event's total
     accepted = select(claim.sequence).filter_by(subscription=event.subscription, credit=event.credit)

@@ -25,9 +25,10 @@ from services.billing.runtime.clock_jumps import accept_clock, read_clock_jump
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE, counters, metadata, subscriptions
 from shared.calendar import local_date
+from shared.clock import wall_clock
 from shared.database import insert_missing, write_transaction
 from shared.database.outbox_restore import open_stopped_database, read_counter
-from shared.restore.notes import note_restored
+from shared.restore.notes import note_restored, read_unreported
 
 UNFINISHED = "restore.unfinished"
 """The counter that exists from noticing a restore until the lost credits are booked again."""
@@ -52,6 +53,8 @@ def hold_invoicing(home: Path, dumped_at: int) -> bool:
     settings = BillingSettings()
     database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
     with database as engine, write_transaction(engine) as connection:
+        if not read_unreported(connection, metadata, "billing"):  # it was not aligned
+            begin_restore(connection, settings.rules, wall_clock(), dumped_at)
         return ask_for_confirmation(connection, settings.rules, Instant(dumped_at), dumped_at)
 
 

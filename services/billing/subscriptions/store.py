@@ -299,8 +299,8 @@ def find_held_subscriptions(connection: Connection, subscription: str | None = N
 def hold_entered_again(
     connection: Connection, entered: Iterable[tuple[Subscription, date | None]], now: Instant
 ) -> None:
-    """Takes new subscriptions, each with its `invoice_from`, and holds those with a billing period to invoice
-    that began by the day of the last restore. They may be lost ones, whose customers have that invoice."""
+    """Holds each new subscription whose first billing period to invoice began by the day of the last restore,
+    because its customer may have an invoice that was lost. `entered` has each with its `invoice_from`."""
     at = restores.c.restored_at
     if restored_at := connection.scalar(select(func.max(at)).where(at <= now)):
         day, holds = local_date(restored_at, accepted_terms(connection).zone), []
