@@ -27,8 +27,8 @@ from shared.database.address_hashes import load_hasher
 from shared.database.leavers import Leavers
 from shared.database.outbox_check import DatabaseBehind
 from shared.kafka.blocking_reader import BrokerUnreachable, open_reader, read_topic
-from shared.kafka.permissions import PERMISSION_ERRORS
-from shared.kafka.security import UNREACHABLE, aiokafka_arguments, check_connection
+from shared.kafka.permissions import PERMISSION_ERRORS, PermissionMissing
+from shared.kafka.security import UNREACHABLE, BrokerRefused, aiokafka_arguments, check_connection
 from shared.kafka.topic_admin import ensure_topics
 from shared.requests.support.backups import RestoreReport
 from shared.restore.notes import forget_restore, note_restored, read_unreported
@@ -40,7 +40,6 @@ log = structlog.get_logger()
 
 _RETRY_S, _REFUSED_RETRY_S, _PUBLISH_EVERY_S, _LOOK_EVERY_S = 2.0, 30.0, 1.0, 30.0
 _AT_ONCE = 500
-_REFUSALS = (OperatorError, *PERMISSION_ERRORS)
 
 
 class _Leaver(Struct, frozen=True):
@@ -84,8 +83,8 @@ class RestoreWatch:
     """Compares a database with the topic, and then keeps the topic up to date.
 
     `tried` is set after the first attempt to compare, and `compared` once one has succeeded or the broker has
-    refused the topic. `is_restored` says whether a restore was known before the comparison. A restore is
-    reported once the service `is_caught_up` with its own events, which is another way to notice one.
+    refused the topic. `is_restored` says whether a restore was known before the comparison. A service
+    also notices a restore when it catches up with its own events, so the report waits for `is_caught_up`.
     """
 
     def __init__(
@@ -120,7 +119,7 @@ class RestoreWatch:
             except DatabaseBehind:
                 raise
             except (OperatorError, *UNREACHABLE, KafkaError) as error:
-                is_refused = isinstance(error, _REFUSALS) and not isinstance(error, BrokerUnreachable)
+                is_refused = _is_refusal(error)
                 if (reason := str(error) or type(error).__name__) != problem:
                     log.warning("leavers.unprotected" if is_refused else "leavers.waiting", reason=reason)
                 problem = reason
@@ -238,7 +237,9 @@ class RestoreWatch:
         marks = {}
         with read_transaction(self._engine) as connection:
             for at in self._database.changes:
-                latest, before = connection.scalar(select(func.max(at))) or 0, published.get(at.table.name)
+                # A row from a clock that was ahead would stay the latest, and hide all that follow it.
+                latest = connection.scalar(select(func.max(at)).where(at <= self._clock())) or 0
+                before = published.get(at.table.name)
                 if before is None or before.at != latest:
                     if before and _count_rows(connection, at, before.at) < before.rows:
                         raise DatabaseBehind(
@@ -250,7 +251,8 @@ class RestoreWatch:
 
     def _read_unpublished(self) -> Sequence[Row[Any]]:
         with read_transaction(self._engine) as connection:
-            return connection.execute(select(self._table).filter_by(is_published=False).limit(_AT_ONCE)).all()
+            rows = connection.execute(select(self._table).filter_by(is_published=False).limit(_AT_ONCE))
+            return sorted(rows)  # all writers lock the rows in this order
 
     def _note_published(self, rows: Sequence[Row[Any]]) -> None:
         """Marks the rows as published. One that has changed meanwhile is published again, because our record
@@ -261,6 +263,13 @@ class RestoreWatch:
                 connection.execute(
                     update(self._table).filter_by(digest=row.digest).values(is_published=c.at == row.at)
                 )
+
+
+def _is_refusal(error: Exception) -> bool:
+    """Whether the error is about this topic, so that waiting for Kafka or for a login would not help."""
+    if isinstance(error, (PermissionMissing, *PERMISSION_ERRORS)):
+        return True
+    return not isinstance(error, (BrokerUnreachable, BrokerRefused, KafkaError, *UNREACHABLE))
 
 
 def _count_rows(connection: Connection, at: Column[int], until: int) -> int:

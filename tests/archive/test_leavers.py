@@ -6,6 +6,7 @@ import asyncio
 import json
 import sqlite3
 from contextlib import closing, suppress
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec import structs
@@ -27,6 +28,8 @@ from services.support.tables import outgoing_emails
 from shared.database import read_transaction, write_transaction
 from shared.database.outbox_check import DatabaseBehind
 from shared.kafka.blocking_reader import read_topic
+from shared.kafka.login_errors import NoToken
+from shared.kafka.security import BrokerRefused
 from shared.kafka.topic_admin import ensure_topics
 from shared.restore.notes import read_unreported
 from shared.restore.watch import RestoreWatch
@@ -69,7 +72,8 @@ class Installation:
                 return False
             if read_unreported(connection, table.metadata, database.service):
                 return False
-            latest = {at.table.name: connection.scalar(select(func.max(at))) or 0 for at in database.changes}
+            until_now = {at.table.name: select(func.max(at)).where(at <= CLOCK()) for at in database.changes}
+            latest = {name: connection.scalar(query) or 0 for name, query in until_now.items()}
         records, prefix = read_topic(self.kafka, LEAVERS), f"{database.service}/mark/".encode()
         marks = {one.key.decode().split("/")[-1]: one.value for one in records if one.key.startswith(prefix)}
         return latest == {name: json.loads(mark)["at"] for name, mark in marks.items()}
@@ -257,16 +261,18 @@ def test_bulk_emails_from_before_the_restore_wait_for_the_review(garant_at):
     queue(support, "only-news", "status-incident", "zoe@example.ch", incident="I-1")
     queue(support, "to-removed", "status-incident", ADDRESS, incident="I-1", contact="C-1")
     queue(support, "terms", "terms")
+    queue(support, "down", "status-change")
     queue(support, "reply", "reply")
     assert due(support, held_until=CLOCK()) == {"reply"}
     garant_at.restore("status")
     garant_at.run("status")
-    assert (review().databases, review().waiting_emails, review().tickets) == (["status"], 4, [])
+    assert (review().databases, review().waiting_emails, review().tickets) == (["status"], 5, [])
     queue(support, "resolved", "status-incident", incident="I-1")
-    assert due(support) == {"reply", "resolved"}
+    queue(support, "up", "status-change")
+    assert due(support) == {"reply", "resolved", "up"}
     garant("contact remove C-1")
     garant("archive review --confirm")
-    assert due(support) == {"reply", "resolved", "only-news", "terms"}
+    assert due(support) == {"reply", "resolved", "up", "only-news", "terms"}
     with read_transaction(support) as connection:
         reason = select(outgoing_emails.c.reason).filter_by(id="investigating")
         assert connection.scalar(reason) == "outdated after a restore"
@@ -320,6 +326,28 @@ def test_a_new_kafka_gets_the_leavers_again_and_the_review_does_not_vouch_for_it
     assert {one.key for one in read_topic(garant_at.kafka, LEAVERS)} == keys
     assert not review().is_kafka_intact
     delete_topics(old)
+
+
+def test_a_restore_is_noticed_although_the_clock_was_once_ahead(garant_at):
+    CLOCK.now += 10**9
+    garant("contact put C-3 --account A-1 --address zoe@example.ch")
+    CLOCK.now -= 10**9
+    garant_at.dump()
+    garant("contact remove C-2")
+    garant_at.run("support")
+    garant_at.restore("support")
+    garant_at.run("support")
+    assert review().databases == ["support"]
+
+
+@pytest.mark.parametrize("error", [NoToken, BrokerRefused, ConnectionError])
+async def test_a_failed_login_does_not_count_as_a_comparison(engines, monkeypatch, error):  # noqa: F811
+    monkeypatch.setattr("shared.restore.watch.check_connection", AsyncMock(side_effect=error("not now")))
+    _, watch = Installation(engines, None).watch("support")
+    task = asyncio.create_task(watch.run())
+    await watch.tried.wait()
+    task.cancel()
+    assert not watch.compared.is_set()
 
 
 def test_a_database_that_is_restored_while_in_use_stops_the_watch(garant_at):
