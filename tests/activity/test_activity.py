@@ -126,7 +126,8 @@ def test_neither_addresses_nor_dry_runs_are_recorded(engines):
     for dry_run in (True, False, False):
         SUPPORT.post("/contact-imports", {"contacts": contacts, "dry_run": dry_run})
     assert len(listed()) == 3
-    assert "emilie" not in (logged := garant("activity --json")) and "zoe" not in logged
+    for name in ("emilie", "zoe"):
+        assert name not in garant("activity --json")
 
 
 def test_an_auditor_sees_changes_and_which_service_is_missing(engines, tmp_path, monkeypatch):
