@@ -42,7 +42,7 @@ def describe_database(engine: Engine, clock: Clock) -> WatchedDatabase:
         ERASURES,
         [activity.c.at],
         partial(_leave_again, engine),
-        partial(asyncio.to_thread, report),
+        lambda restore: asyncio.to_thread(report, restore),
         metrics.LEAVERS_UNPROTECTED,
         lambda connection, _: start_review(connection, clock()),
     )

@@ -12,8 +12,9 @@ down_revision = "20270113_audiences"
 def upgrade() -> None:
     op.add_column("former_subscribers", sa.Column("at", sa.BigInteger(), nullable=False, server_default="0"))
     for name in ("has_returned", "is_published"):
-        column = sa.Column(name, sa.Boolean(), nullable=False, server_default=sa.false())
-        op.add_column("former_subscribers", column)
+        op.add_column(
+            "former_subscribers", sa.Column(name, sa.Boolean(), nullable=False, server_default=sa.false())
+        )
     op.create_index("former_subscribers_unpublished", "former_subscribers", ["is_published"])
     add_key = sa.text("INSERT INTO hash_keys VALUES ('subscribers', :secret) ON CONFLICT DO NOTHING")
     op.execute(add_key.bindparams(secret=secrets.token_hex(32)))

@@ -106,7 +106,8 @@ def read_review(connection: Connection) -> RestoreReview | None:
     """The open review, if any."""
     if not is_review_open(connection):
         return None
-    state = dict(connection.execute(select(counters).where(counters.c.name.startswith("restore."))).all())
+    rows = connection.execute(select(counters).where(counters.c.name.startswith("restore.")))
+    state = {row.name: row.last for row in rows}
     is_intact = {
         name.removeprefix(_DATABASE): one for name, one in state.items() if name.startswith(_DATABASE)
     }
