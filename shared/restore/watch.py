@@ -238,7 +238,7 @@ class RestoreWatch:
         with read_transaction(self._engine) as connection:
             for at in self._database.changes:
                 # A row from a clock that was ahead would stay the latest, and hide all that follow it.
-                latest = connection.scalar(select(func.max(at)).where(at <= self._clock())) or 0
+                latest = int(connection.scalar(select(func.max(at)).where(at <= self._clock())) or 0)
                 before = published.get(at.table.name)
                 if before is None or before.at != latest:
                     if before and _count_rows(connection, at, before.at) < before.rows:

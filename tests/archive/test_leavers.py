@@ -35,7 +35,7 @@ from shared.restore.notes import read_unreported
 from shared.restore.watch import RestoreWatch
 from shared.topics import LEAVERS
 from shared.web.support_client import SupportClient
-from tests.billing.helper import RULES
+from tests.billing.helper import RULES, Billing
 from tests.broker import delete_topics
 from tests.commands.helper import TOKEN, garant, garant_json
 from tests.commands.test_erasure import ADDRESS, CLOCK, EVERYWHERE, OTHER, engines, find  # noqa: F401
@@ -309,6 +309,18 @@ def test_the_last_invoice_number_does_not_answer_for_lost_bank_details(garant_at
     assert review().databases == ["billing"]
     with read_transaction(billing) as connection:
         assert is_restore_unconfirmed(connection) == has_new_iban
+
+
+def test_a_lost_invoice_alone_shows_the_restore(garant_at):
+    billing = Billing(garant_at.engines["billing"], CLOCK)
+    billing.start("S-1")
+    garant_at.dump()
+    billing.issue("2025-01-01")
+    garant_at.run("billing")
+    garant_at.restore("billing")
+    garant_at.run("billing")
+    assert review().databases == ["billing"]
+    assert billing.read(is_restore_unconfirmed)
 
 
 def test_a_new_kafka_gets_the_leavers_again_and_the_review_does_not_vouch_for_it(garant_at):
