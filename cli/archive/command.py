@@ -122,7 +122,7 @@ def restore(location: str) -> None:
     help="The highest number on an invoice or credit note that customers have: billing continues after it.",
 )
 def align(service: Service, last_invoice: str | None) -> None:
-    """Resynchronise a restored database with Kafka, and open its review.
+    """Resynchronise a database with Kafka after a restore.
 
     Run it before the service starts.
     """
