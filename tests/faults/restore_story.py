@@ -122,6 +122,8 @@ class Vendor:
         incident = self.post_incident("We are looking into it.")
         self._do_everything("early")
         ticket = self._open_ticket("early")
+        eventually(lambda: self.emails_to("stays@early.example", ticket))  # its acknowledgement
+        eventually(lambda: not self.get("support", "/outbox?state=waiting"))
 
         self._relay.stop()
         self.garant(

@@ -22,6 +22,7 @@ from tests.faults.backup_installation import DATABASES
 from tests.faults.restore_story import (
     ERASED,
     OPTED_OUT,
+    ROUNDS,
     STAYING,
     UNSUBSCRIBED,
     WAITING_TEXT,
@@ -148,10 +149,11 @@ def test_a_restore_gets_back_what_kafka_has_and_harms_nobody(
         wait_until_equal(lambda: read_accounts(vendor), accounts)
     with subtests.test("the review opens"):
         check_review(vendor, databases)
-    with subtests.test("a new post goes out while the dump's bulk email waits"):
+    with subtests.test("a new post goes out, and nothing else does before the confirmation"):
         vendor.import_sheets()
         vendor.post_incident(f"News after email {emails}.")
-        assert [one for one in STAYING if vendor.emails_to(one, WAITING_TEXT, emails)] == []
+        subjects = [email["Subject"] for one in STAYING for email in vendor.emails_to(one, since=emails)]
+        assert subjects == ["Alpenblick: Trouble (investigating)"] * len(STAYING)
     with subtests.test("the confirmation lets the bulk email go"):
         vendor.garant("archive review --confirm")
         assert vendor.get("support", "/backups")["review"] is None
@@ -173,8 +175,10 @@ def test_a_restore_gets_back_what_kafka_has_and_harms_nobody(
 
 
 def check_review(vendor: Vendor, databases: list[str]) -> None:
-    """Of the emails that wait in support's dump, only those to the people who stay are left."""
-    waiting = len(STAYING) if "support" in databases else 0
+    """Of the emails that wait in support's dump, only those to the people who stay are left. The notice of
+    the late terms is written again for each contact, and waits too."""
+    contacts = 2 * len(ROUNDS)  # of each customer's three, one was erased
+    waiting = len(STAYING) + contacts if "support" in databases else 0
     expected = {"databases": sorted(databases), "is_kafka_intact": True, "waiting_emails": waiting}
 
     def read_review() -> Any:
