@@ -351,7 +351,8 @@ def read_uninvoiced_terms(
         connection.execute(one, {"ids": ids}).all()
         for one in (_TERM_QUERIES if ids is None else _TERM_QUERIES_AMONG)
     )
-    last, first = dict(last_invoiced), dict(invoice_from)
+    # A restore's hold has no date, and must not make us forget what another system has invoiced.
+    last, first = dict(last_invoiced), {id: day for id, day in invoice_from if day is not None}
     cancelled = defaultdict[str, set[date]](set)
     for id, term_start in cancelled_terms:
         cancelled[id].add(term_start)

@@ -7,6 +7,7 @@ number that it learns of, and invoices nothing that a lost invoice may have char
 from __future__ import annotations
 
 import re
+from datetime import date
 
 from sqlalchemy import Connection, delete, func, insert, select
 
@@ -21,7 +22,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.schedule import next_term
 from services.billing.runtime.clock_jumps import accept_clock
-from services.billing.subscriptions.state import fold_events
+from services.billing.subscriptions.state import Subscription, fold_events
 from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
     IS_NOT_USAGE,
@@ -103,6 +104,19 @@ def hold_subscription(connection: Connection, subscription: str, at: Instant) ->
     if not find_held_subscriptions(connection, subscription):
         connection.execute(
             insert(invoice_starts).values(subscription=subscription, invoice_from=None, set_at=at)
+        )
+
+
+def end_needless_hold(connection: Connection, subscription: Subscription, today: date, now: Instant) -> None:
+    """Lets a held subscription be invoiced again once every billing period that has begun has its invoice."""
+    term, c = next_term(connection, subscription), invoice_starts.c
+    if find_held_subscriptions(connection, subscription.id) and term is not None and term[0] > today:
+        dated = select(c.invoice_from).where(c.subscription == subscription.id, c.invoice_from.is_not(None))
+        since = (
+            connection.scalar(dated.order_by(c.sequence.desc()).limit(1)) or subscription.started.starts_on
+        )
+        connection.execute(
+            insert(invoice_starts).values(subscription=subscription.id, invoice_from=since, set_at=now)
         )
 
 

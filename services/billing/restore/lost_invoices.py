@@ -24,13 +24,13 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.issue import reopen_restored_credits
 from services.billing.invoices.store import lock_invoices, read_invoice
-from services.billing.restore.invoices import finish_voids, note_void, skip_invoice_numbers
+from services.billing.restore.invoices import end_needless_hold, finish_voids, note_void, skip_invoice_numbers
 from services.billing.restore.lost_totals import draft_lost_invoice, list_booked_lines, sum_charges
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import credit_notes, invoice_lines, invoices, voids
-from shared.calendar import day_start
+from shared.calendar import day_start, local_date
 from shared.database import Clock, lock_name, wall_clock, write_transaction
 
 
@@ -96,6 +96,7 @@ def record_lost_invoice(
                 insert(invoice_lines).values(number=lost.number, line=place, **structs.asdict(line))
             )
         _settle_credits(connection, lost, lines, clock())
+        end_needless_hold(connection, subscription, local_date(clock(), zone), clock())
         return True
 
 

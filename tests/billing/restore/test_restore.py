@@ -20,12 +20,13 @@ from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_invoice
 from services.billing.restore.database import book_lost_credits
+from services.billing.restore.invoices import hold_subscription
 from services.billing.restore.transfers import restore_transfers
-from services.billing.subscriptions.store import set_invoice_from
+from services.billing.subscriptions.store import find_held_subscriptions, read_invoice_from, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, EVENT_OUTBOX, ledger_entries
 from services.billing.transfers.jobs import plan_transfers
 from services.billing.transfers.store import list_deducted, list_transfers
-from shared.database import migrate, open_engine, wall_clock
+from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.kafka.blocking_reader import Record
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, billing_database, credit, lines
 from tests.billing.restores import Restorable
@@ -320,6 +321,21 @@ def lost(it: Restorable) -> Restorable:
     assert format_amount(invoice.total) == LOST["total"]
     it.restore()
     return it
+
+
+def test_a_hold_keeps_what_another_system_invoiced_and_ends_with_the_lost_invoice(
+    billing: Billing, http: TestClient
+) -> None:
+    it = Restorable(billing.engine, billing.clock)
+    it.start("S-2")
+    set_invoice_from(it.engine, "S-2", date(2026, 1, 1), it.clock)
+    with write_transaction(it.engine) as connection:
+        hold_subscription(connection, "S-2", it.clock())
+    assert http.get("/subscriptions/S-2/next-invoice").json()["term_start"] == "2026-01-01"
+    sent = {"subscription": "S-2", "term_start": "2026-01-01", "fee": "1200.00", "total": "1200.00"}
+    assert http.post("/lost-invoices", json=LOST | sent | {"price_settlements": {}}).status_code == 201
+    assert it.read(find_held_subscriptions) == set()
+    assert it.read(read_invoice_from, "S-2") == date(2026, 1, 1)
 
 
 def test_an_entered_invoice_is_not_charged_again_and_its_term_is_settled(
