@@ -24,7 +24,7 @@ from cli.backup import databases, dumps, home_files
 from cli.backup.pace import read_pace, record_pace
 from cli.backup.restore import restore_installation, restore_one_database
 from cli.backup.settings import BackupSettings
-from cli.backup.target import check_target, last_dump_file, open_target
+from cli.backup.target import KNOWN_DATABASES, check_databases, check_target, last_dump_file, open_target
 from cli.local.find_broker import connect_kafka, report_waiting
 from cli.local.run_state import read_run
 from garant.client import SUPPORT
@@ -42,7 +42,9 @@ _RESTORED_DUMP = ".restored-dump"
 
 @click.command()
 @click.argument("target", required=False)
-@click.option("--new-archive", is_flag=True, help="Accept a target that does not have the last backup.")
+@click.option(
+    "--new-archive", is_flag=True, help="Accept a target without the last backup, or a new database."
+)
 @click.option("--scheduled", is_flag=True, help="Run as the hourly backup, which skips hours if it is slow.")
 def backup(target: str | None, new_archive: bool = False, scheduled: bool = False) -> None:
     """Back up everything to a folder or s3://BUCKET/PREFIX.
@@ -89,6 +91,8 @@ def _back_up(target: str | None, new_archive: bool, scheduled: bool) -> None:
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
     with _open(target, home) as (storage, folder), record_pace(home):
         check_target(storage, home, is_default=target == settings.target, new_archive=new_archive)
+        identities = {config.name: databases.read_identity(url, config) for config, url in urls.items()}
+        check_databases(home, identities, new_archive=new_archive)
         salt = os.urandom(16) if passphrase else b""
         dump = dumps.Dump(f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}", str(home), salt)
         dump.signing_keys = databases.read_signing_keys(urls[STATUS_DATABASE])
@@ -156,6 +160,7 @@ def restore(target: str, name: str | None, without_secrets: bool, only: Service 
             for line in restore_installation(storage, home, folder, dump):
                 click.echo(line)
             write_atomically(last_dump_file(storage, home), names[-1].encode())
+        shutil.rmtree(home / KNOWN_DATABASES, ignore_errors=True)  # an old dump gets a new key
         write_atomically(home / _RESTORED_DUMP, dump.name.encode())
     if not passphrase:
         click.echo("\n  ".join(["These secrets were not restored:", *dump.secrets]))

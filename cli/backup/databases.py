@@ -7,6 +7,7 @@ import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from hashlib import sha256
 from pathlib import Path
 
 import sqlalchemy as sa
@@ -59,6 +60,14 @@ def read_signing_keys(file: str | Path) -> set[str]:
     with _connect(file, STATUS_DATABASE) as connection:
         has_keys = sa.inspect(connection).has_table("signing_keys")  # not before the upgrade from 0.2.0
         return set(connection.scalars(sa.text("SELECT key FROM signing_keys"))) if has_keys else set()
+
+
+def read_identity(url: str, config: DatabaseConfig) -> str:
+    """A digest of the database's random key, which its copies share and a new one lacks. Empty if none."""
+    with _connect(url, config) as connection:
+        has_key = sa.inspect(connection).has_table("hash_keys")  # not before the upgrade from 0.5.0
+        key = connection.scalar(sa.text("SELECT secret FROM hash_keys")) if has_key else None
+    return sha256(key.encode()).hexdigest() if key else ""
 
 
 def is_empty(url: str, config: DatabaseConfig) -> bool:

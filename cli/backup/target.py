@@ -3,6 +3,7 @@ folder, so GARANT_HOME remembers the last dump at each target."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
@@ -14,8 +15,11 @@ from cli.backup.dumps import list_dumps
 from garant.client import SUPPORT
 from garant.client.support.backups import GET_BACKUPS
 from garant.errors import OperatorError
+from shared.security.private_files import make_private_folder, write_atomically
 
 _FSTAB, _MOUNTED = Path("/etc/fstab"), Path("/proc/self/mounts")
+KNOWN_DATABASES = ".known-databases"
+"""The folder in GARANT_HOME with the identity of each database that was backed up."""
 
 
 def open_target(target: str, home: Path) -> Storage:
@@ -48,6 +52,21 @@ def check_target(storage: Storage, home: Path, *, is_default: bool, new_archive:
             f"{storage.location} does not have this installation's last backup. Mount its disk or share, or "
             "correct the target. To begin anew there on purpose, run `garant backup` once with --new-archive."
         )
+
+
+def check_databases(home: Path, identities: Mapping[str, str], *, new_archive: bool) -> None:
+    """Raises OperatorError if a database is another one than at the last backup. A service whose file is lost
+    starts with an empty one, whose dumps would soon be the only ones left."""
+    for name, identity in identities.items():
+        file = home / KNOWN_DATABASES / name
+        if file.exists() and file.read_text() not in ("", identity) and not new_archive:
+            raise OperatorError(
+                f"The {name} database is new: the one that was backed up before is gone. Stop Garant, move "
+                f"the new one away, and run `garant restore --only {name}`. To keep the new one instead, run "
+                "`garant backup` once with --new-archive."
+            )
+        make_private_folder(file.parent)
+        write_atomically(file, identity.encode())
 
 
 def _read_mount_points(table: Path) -> set[Path]:

@@ -115,6 +115,23 @@ def test_a_target_without_the_last_backup_is_refused_unless_that_is_meant(
     assert "does not have this installation's last backup" in backup()
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("installation")
+def test_an_empty_database_in_place_of_a_lost_one_is_not_backed_up_unless_that_is_meant(
+    backup: Backup, home: Path
+) -> None:
+    assert not backup()
+    (config, url), *_ = databases.find_urls(home).items()
+    for file in home.glob(f"{config.name}.db*"):
+        file.unlink()
+    with write_transaction(engine := open_engine(url, config)) as connection:
+        apply_migrations(connection, config)
+    engine.dispose()
+    assert "garant restore --only billing" in backup()
+    assert not backup("--new-archive")
+    assert not backup()
+
+
 def test_a_backup_that_only_the_support_service_remembers_is_missed(backup: Backup) -> None:
     Support.backed_up_at = "2026-12-01T03:15:00.000Z"
     assert "--new-archive" in backup()
