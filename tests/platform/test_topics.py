@@ -44,6 +44,7 @@ def test_names_are_those_of_the_wire_contract() -> None:
         *("sla.journal", "sla.months", "sla.credits", "sla.deadlines", "sla.quota", "sla.notices"),
         *("billing.credits", "sla.rejected", "dead.letters", "sla.uptime.state", "sla.projection.state"),
         "billing.deductions",
+        "restore.leavers",
     }
     assert len({topic.name for topic in TOPICS}) == len(TOPICS)
 
@@ -61,6 +62,7 @@ def test_only_results_are_ever_deleted_and_only_states_compacted() -> None:
     assert {topic.name for topic in TOPICS if topic.compacted} == {
         "probe.locations",
         "billing.deductions",
+        "restore.leavers",
         "sla.uptime.state",
         "sla.projection.state",
     }
