@@ -71,9 +71,8 @@ def erase_again(engine: Engine, clock: Clock, left: Mapping[str, int]) -> None:
     with sync_transaction(engine) as connection:
         if addresses := ERASURES.find(connection, list_addresses(connection, _WITH_ADDRESSES), among=left):
             _erase_addresses(connection, list(addresses), clock)
-        for account in FORGOTTEN_CUSTOMERS.find(
-            connection, connection.scalars(select(customers.c.account)).all(), among=left
-        ):
+        accounts = connection.scalars(select(customers.c.account)).all()
+        for account in FORGOTTEN_CUSTOMERS.find(connection, accounts, among=left):
             delete_customer(connection, account)
             cancel_emails(connection, account)
     overwrite_free_pages(engine)

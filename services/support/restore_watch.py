@@ -77,9 +77,8 @@ def _leave_again(engine: Engine, left: Mapping[str, int]) -> None:
             erasure.erase_sender(engine, address, partial(Instant, at))
     for message, at in find(ERASURES, messages.c.content_digest, messages.c.message).items():
         erasure.erase_message(engine, message, partial(Instant, at))
-    for account, at in find(
-        ERASURES, "account " + outgoing_emails.c.account, outgoing_emails.c.account
-    ).items():
+    customer = outgoing_emails.c.account
+    for account, at in find(ERASURES, "account " + customer, customer).items():
         with write_transaction(engine) as connection:
             erase_customer_emails(connection, account, at)
     for subscriber in find(ERASURES, outgoing_emails.c.contact):
