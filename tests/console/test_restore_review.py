@@ -15,13 +15,16 @@ from garant.client.status.incidents import LIST_INCIDENTS
 from garant.client.support.backups import REPORT_RESTORE, RestoreReview
 from garant.time import HOUR
 from services.console.lookups.restore_checklist import build_checklist
+from services.support.email.sending.outbox import queue_email
+from shared.database import write_transaction
 from tests.activity import conftest
 from tests.billing.helper import Billing
 from tests.commands.helper import garant, run
-from tests.console.console import new_console, sign_in
+from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock
 from tests.local.test_uptime_only_vendor import STAFF_NEVER_READ
 from tests.shared.apis import DATABASES
+from tests.support.outgoing_emails import EMAIL
 
 engines, kind = conftest.engines, conftest.kind
 IBAN = "CH93 0076 2011 6238 5295 7"
@@ -166,3 +169,15 @@ def test_the_review_names_the_services_that_do_not_answer_and_can_still_be_confi
     assert "eva@customer.example" in page
     assert re.findall(r"lacks what (\w+) knows", result.stderr) == ["billing", "status"]
     assert result.stdout.endswith("Confirmed.\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("choice", "state"), [({}, "waiting"), ({"discard_news": "on"}, "cancelled")])
+def test_an_admin_chooses_whether_the_waiting_news_goes_out(browser, engines, choice, state):
+    with write_transaction(engines["support"]) as connection:
+        queue_email(connection, "news", "status-incident", EMAIL)
+    report_restores("support")
+    page = browser.get("/today/restore").text
+    assert 'name="discard_news"' in page
+    assert browser.post("/today/restore", data={"form": form_token(page), **choice}).status_code == 303
+    assert [one["state"] for one in SUPPORT.get("/outbox") if one["id"] == "news"] == [state]
