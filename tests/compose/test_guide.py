@@ -254,10 +254,12 @@ def test_production_has_tls_and_sign_in_and_outlives_its_volumes(
         # Garant is stopped during a night, and makes up for its backup. Only that one has the company.
         clone.run("docker compose exec garant touch -d '2 days ago' /var/lib/garant/.nightly-backup")
         clone.run("docker compose stop garant")
-        assert re.search(r"stopping  kafka\n.*stopped\n$", clone.run("docker compose logs garant"))
+        logs = clone.run("docker compose logs garant")
+        assert re.search(r"stopping  kafka\n.*stopped\n$", logs)
+        earlier = logs.count("Backed up to /backups")  # the hourly backup may have run by chance
         assert "Spree GmbH" in web.get(STATUS).text
         clone.follow("up -d")
-        eventually(lambda: "Backed up to /backups" in clone.run("docker compose logs garant"))
+        eventually(lambda: clone.run("docker compose logs garant").count("Backed up to /backups") > earlier)
 
     clone.follow("down -v")
     assert "Restored dump" in clone.follow("garant restore")
