@@ -49,12 +49,13 @@ class WrittenTexts(Struct, frozen=True):
 
 
 class TextWatcher:
-    """`texts` are the latest. `known`: whether they were ever read, by this process or an earlier one."""
+    """`texts` are the latest. `known`: whether they were ever read, by this process or an earlier one.
+    `is_from_database`: whether this process has read them."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self.texts = WrittenTexts()
-        self.known = False
+        self.known = self.is_from_database = False
         self._read_at, self._is_resting = -math.inf, False
         metrics.DATABASE_AWAY.set_function(lambda: self.database_away)
         self._writes: WriteWatch | None = None
@@ -77,10 +78,10 @@ class TextWatcher:
             self._writes.notify()
 
     def replace(self, found: WrittenTexts) -> bool:
-        """Takes over what the database has; returns whether anything is different."""
-        if self.known and found == self.texts:
+        """Takes over what the database has; returns True the first time, and if anything is different."""
+        if self.is_from_database and found == self.texts:
             return False
-        self.texts, self.known = found, True
+        self.texts, self.known, self.is_from_database = found, True, True
         try:
             write_atomically(self._path, json.encode(found))
         except OSError as error:

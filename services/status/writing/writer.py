@@ -179,7 +179,10 @@ class PageWriter:
 
         async for _ in with_pauses(self._projection.refresh(self._clock())):
             beat()
-        has_everything, sources = self.knows_everything, self._known_sources()
+        # The texts that an earlier process saved may have posts that a restored database has lost, together
+        # with its record that they were announced.
+        has_everything = self.knows_everything and self._written.is_from_database
+        sources = self._known_sources()
         texts = self._written.texts
         language = texts.brand.default_language(self._projection.config.language)
         site = self._projection.site(self._clock(), texts.incidents, texts.maintenance, language)

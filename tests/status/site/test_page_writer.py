@@ -178,3 +178,18 @@ async def test_the_page_follows_the_brand_and_says_equal_names_once(pages: Pages
         await until(lambda: 'alt="Acme"></a>' in pages.front())
     assert '<html lang="it' in pages.front()
     assert [one.name in pages.front() for one in pages.folder.glob("brand.*")] == [True, True]
+
+
+async def test_nothing_is_announced_from_saved_texts_that_a_restored_database_may_have_lost(
+    pages: Pages,
+) -> None:
+    pages.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
+    restarted = Pages(pages.folder.parent)
+    restarted.consumer.caught_up = True
+    async with restarted.writing():
+        restarted.writer.request_write()
+        await until(lambda: restarted.writer.site)
+        assert restarted.writer.complete_site is None
+        assert restarted.written.replace(restarted.written.texts)  # even if they are the same
+        restarted.writer.request_write()
+        await until(lambda: restarted.writer.complete_site)
