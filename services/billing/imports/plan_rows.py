@@ -92,8 +92,8 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             _check_country(plan)
             if plan.row.customer.get("email") in erased:
                 _warn(plan, "email", "erased", "it was erased, and is not stored again")
-                details = {name: value for name, value in plan.row.customer.items() if name != "email"}
-                plan.row = plan.row.model_copy(update={"customer": details})
+                kept = {name: value for name, value in plan.row.customer.items() if name != "email"}
+                plan.row = plan.row.model_copy(update={"customer": kept})
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
             _check_sla_plans(plan, current, versions)
