@@ -6,7 +6,7 @@ import pytest
 
 from garant.events.codec import encode
 from garant.terms import Claim, CreditTerms
-from services.billing.credits.ledger import book_credit
+from services.billing.credits.ledger import ReceivedCredit, book_credits
 from tests.console import portal_services
 from tests.console.portal import new_portal
 from tests.console.test_explained_exclusions import explained_page
@@ -27,6 +27,7 @@ def test_the_explanation_does_not_count_the_time_from_the_outage(topics, tmp_pat
     story.emitted.remove(credit)
     with portal_services.portal_services(tmp_path, story=story) as services:
         billing, until = services.billing, date(2026, 12, 25)
-        book_credit(billing.engine, credit, encode(credit), "", billing.clock, billing.limits, renewal=until)
+        received = ReceivedCredit(credit, encode(credit), "", renewal=until)
+        book_credits(billing.engine, [received], billing.clock, billing.limits)
         page = words(explained_page(new_portal("A-1", clock=services.clock), f"/credits/{credit.credit}"))
         assert ("25 Dec 2026" in page, "runs from" in page, "20 Nov" in page) == (True, False, False), page

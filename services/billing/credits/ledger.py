@@ -218,7 +218,8 @@ def read_unreleased_entries(
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
     the record's position in Kafka. Goodwill comes from a `decision` instead, and `was_held` says that a limit
-    held it before a restore. `renewal` is the last day for a claim that the record's header offers."""
+    held it before a restore. `renewal` is the last day for a claim that the record's header offers. A restore
+    that books a revision at its original time sets `is_backdated`, and books later events in their turn."""
 
     credit: Credit
     record: bytes
@@ -226,6 +227,7 @@ class ReceivedCredit(Struct, frozen=True):
     decision: CreditDecision | None = None
     was_held: bool = False
     renewal: date | None = None
+    is_backdated: bool = False
 
     @property
     def content(self) -> str:
@@ -244,11 +246,9 @@ def book_credit(
     clock: Clock,
     limits: CreditLimits,
     offsets: Mapping[str, int] | None = None,
-    renewal: date | None = None,
 ) -> BookingResult:
     """Books one credit, see `book_credits` and `ReceivedCredit`."""
-    received = ReceivedCredit(credit, record, origin, renewal=renewal)
-    return book_credits(engine, [received], clock, limits, offsets)[0]
+    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits, offsets)[0]
 
 
 def book_credits(
@@ -351,10 +351,19 @@ def book_restored(
     # Recovered events say whether a claim had to wait, whatever the setting is now.
     has_events = connection.scalar(_RESTORED, {"credits": [received.credit.credit]})
     apply_claims(connection, balances, now, limits.review_claims and not has_events)
-    is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
+    until = now if received.is_backdated else None
+    is_approved = book_restored_events(
+        connection, received.credit.subscription, received.credit.credit, until
+    )
     adjust_declines(connection, read_entries(connection, received.credit.subscription), now)
-    publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
+    publish_restored(connection, received.credit.subscription, received.credit.credit, now)
     return "booked" if is_approved else result
+
+
+def publish_restored(connection: Connection, subscription: str, credit: str, now: Instant) -> None:
+    """Like `publish_credit`, but not before all recovered events of the credit are booked."""
+    if not connection.scalar(_RESTORED, {"credits": [credit]}):
+        publish_credit(connection, subscription, credit, lambda: now)
 
 
 def _book(

@@ -1,8 +1,9 @@
 """After a database restore, books the events that were recovered from the topic billing.credits.
 
 The restored database may also lack the credit of such an event, until the credit arrives again from
-sla.credits. The event then waits, and is booked in the same transaction as its credit. A paid credit
-therefore never appears as open, and a released credit never appears as held. This module publishes no events.
+sla.credits. The event then waits, and is booked in the same transaction as its credit, or by the restore
+before billing serves requests. A paid credit therefore never appears as open, and a released credit never
+appears as held. This module publishes no events.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select
+from sqlalchemy import ColumnElement, Connection, Row, Select, delete, func, insert, select, true
 
 from garant.client.billing.credits import RESTORED_REASON
 from garant.events import CreditApproved, CreditDecision, CreditSettled
@@ -18,7 +19,7 @@ from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
 from services.billing.credits.balances import DECLINE, OFFSET_NOTE, PRICE, RESTORED
-from services.billing.credits.claims.coverage import hold_revision
+from services.billing.credits.claims.coverage import CLAIM_RECORDED, CLAIM_TO_APPROVE, hold_revision
 from services.billing.credits.purposes import CREDIT_NOTE, Purpose
 from services.billing.credits.restated import is_restated
 from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
@@ -51,9 +52,11 @@ STANDING_DEDUCTIONS: Select[Any] = (
 """The query for the ledger's deductions that have not been reversed."""
 
 
-def book_restored_events(connection: Connection, subscription: str, credit: str) -> bool:
+def book_restored_events(
+    connection: Connection, subscription: str, credit: str, until: int | None = None
+) -> bool:
     """Books the events of a credit that a restore recovered from billing.credits. Events keep waiting if the
-    ledger still lacks their credit or revision.
+    ledger still lacks their credit or revision, or if they were recorded after `until` (ms).
 
     Returns whether the events approve the credit's last revision. The caller must hold the lock of the
     subscription.
@@ -63,6 +66,7 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
         select(c.sequence, c.settled_by, *credit_events.c["recorded_at", "event", "author"])
         .join_from(unbooked_events, credit_events)
         .where(c.subscription == subscription, c.credit == credit)
+        .where(true() if until is None else credit_events.c.recorded_at <= until)
         .order_by(c.sequence)
     ).all()
     if not waiting:
@@ -87,8 +91,9 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
                 is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
-            if event.decision and event.decision.kind == "claim":
-                hold_revision(connection, credit, event.revision)
+            if event.decision and event.decision.kind in (CLAIM_TO_APPROVE, CLAIM_RECORDED):
+                if event.decision.kind == CLAIM_TO_APPROVE:
+                    hold_revision(connection, credit, event.revision)
                 _claim(connection, event, row.recorded_at, event.decision.author, event.decision)
             elif event.amount:  # otherwise the event only records a decision
                 _claim(connection, event, row.recorded_at, author)

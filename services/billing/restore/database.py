@@ -14,7 +14,7 @@ from math import inf
 from pathlib import Path
 
 import structlog
-from sqlalchemy import Connection, Engine, delete, func, insert, select
+from sqlalchemy import Connection, Engine, delete, insert, select
 from sqlalchemy.exc import IntegrityError
 
 from garant.events import (
@@ -33,9 +33,9 @@ from services.billing.credits.batch_lines import restore_line
 from services.billing.credits.claims.deadlines import read_renewal
 from services.billing.credits.goodwill import restore_goodwill
 from services.billing.credits.holds.unconfirmed import mark_unchecked
-from services.billing.credits.ledger import book_credit, reverse_write_offs
+from services.billing.credits.ledger import ReceivedCredit, book_credits, publish_restored, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.restored_events import book_restored_events, restore_decline
+from services.billing.credits.restored_events import book_restored_events
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.restore.history import note_backdated
@@ -231,7 +231,6 @@ def restore_credit_events(
         store_event(connection, CREDIT_OUTBOX, one, subscription=event.subscription, author=one.author)
         of_credit = {"subscription": event.subscription, "credit": event.credit}
         connection.execute(insert(unbooked_events).values(sequence=one.sequence, settled_by=by, **of_credit))
-        restore_decline(connection, event, one.sequence)
         restore_line(connection, event)
     return len(lost)
 
@@ -274,30 +273,36 @@ def book_lost_credits(
     clock: Clock,
     rules: InvoicingRules | None = None,
 ) -> None:
-    """Books the restored events, and the `records` of sla.credits since the dump. Each counts towards the
-    limits of the day on which it was granted, as it did the first time. With `rules`, it also books the lost
-    write-offs."""
+    """Books the restored events and the `records` of sla.credits since the dump in the order of their times,
+    so that the daily limits hold the same credits as the first time. With `rules`, it also books the lost
+    write-offs in between."""
     with read_transaction(engine) as connection:
-        c, last = unbooked_events.c, func.max(credit_events.c.recorded_at)
-        of_credits = select(c.subscription, c.credit, last).join_from(unbooked_events, credit_events)
-        credits = connection.execute(of_credits.group_by(c.subscription, c.credit).order_by(last)).all()
-        lost = select(credit_events.c.event).join(unbooked_events).order_by(c.sequence)
-        goodwill = deque(
-            (one, one.decision)
-            for one in (decode_billing_event(text.encode()) for text in connection.scalars(lost))
-            if isinstance(one, CreditApproved) and one.decision and one.decision.kind == GOODWILL
-        )
+        lost = select(*credit_events.c["recorded_at", "event"]).join(unbooked_events)
+        rows = connection.execute(lost.order_by(unbooked_events.c.sequence))
+        events = deque((row.recorded_at, decode_billing_event(row.event.encode())) for row in rows)
+    revised = set[str]()
 
     def write_off(until: int, among: Among = None) -> None:
         if rules is not None:
             restore_write_offs(engine, rules, until, among)
 
-    def book_goodwill(until: float) -> None:
-        while goodwill and goodwill[0][1].at <= until:
-            restore_goodwill(engine, *goodwill.popleft(), limits)
+    def book_events(before: float) -> None:
+        while events and events[0][0] < before:
+            recorded_at, event = events.popleft()
+            at = Instant(min(recorded_at, clock()))
+            write_off(at, [event.subscription])
+            if isinstance(event, CreditApproved) and event.decision and event.decision.kind == GOODWILL:
+                restore_goodwill(engine, event, event.decision, limits)
+            with write_transaction(engine) as connection:
+                lock_name(connection, event.subscription)
+                book_restored_events(connection, event.subscription, event.credit, recorded_at)
+                finish_voids(connection, event.subscription, clock())
+                reverse_write_offs(connection, event.subscription, at)
+                if event.credit in revised:
+                    publish_restored(connection, event.subscription, event.credit, at)
 
     for record in merge_by_time(records):
-        book_goodwill(until=record.timestamp_ms)
+        book_events(before=record.timestamp_ms)
         origin, value = str(Origin(CREDITS.name, record.partition, record.offset)), record.value or b""
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
@@ -306,15 +311,9 @@ def book_lost_credits(
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
                 note_backdated(connection, record.timestamp_ms)
-            book_credit(
-                engine, credit, value, origin, granted_at, limits, renewal=read_renewal(record.headers)
-            )
-    book_goodwill(until=inf)
-    write_off(clock())
-    for subscription, credit, last_at in credits:
-        with write_transaction(engine) as connection:
-            lock_name(connection, subscription)
-            book_restored_events(connection, subscription, credit)
-            finish_voids(connection, subscription, clock())
-            reverse_write_offs(connection, subscription, min(last_at, clock()))
+            renewal = read_renewal(record.headers)
+            received = ReceivedCredit(credit, value, origin, renewal=renewal, is_backdated=True)
+            if book_credits(engine, [received], granted_at, limits) != ["quarantined"]:
+                revised.add(credit.credit)
+    book_events(before=inf)
     write_off(clock())

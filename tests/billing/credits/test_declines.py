@@ -25,6 +25,7 @@ from services.billing.credits.search import find_credits, read_credit
 from services.billing.credits.write_offs.declines import book_decline
 from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
+from services.billing.restore.database import book_lost_credits
 from services.billing.tables import EVENT_OUTBOX, credit_reviews
 from shared.calendar import local_date
 from shared.database import write_transaction
@@ -210,6 +211,7 @@ def test_no_step_of_a_restore_lets_an_invoice_pay_a_declined_credit(billing, is_
     published = it.published(EVENT_OUTBOX), it.published()
     it.load_dump()
     it.restore_events(*published)
+    book_lost_credits(it.engine, [], it.limits, it.clock)  # the startup gate opens after this
     for record in it.records:
         assert not any(one.open and is_deductible(one, "A-1", "CHF") for one in it.read(find_credits))
         book(it.engine, decode_credit(record.value), it.clock)

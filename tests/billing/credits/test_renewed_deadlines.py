@@ -18,7 +18,7 @@ from garant.terms import BUILT_IN, Claim, CreditTerms, LateCredit, Plan
 from garant.time import DAY
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.ledger import book_credit, read_entries
+from services.billing.credits.ledger import ReceivedCredit, book_credits, read_entries
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.runtime import renewed_deadlines
@@ -73,7 +73,8 @@ class Vendor:
                 until = renewed.get(one.journal)
                 headers = {CLAIM_UNTIL: str(until)} if until else {}
                 billing.records.append(Record(0, len(billing.records), story.now, None, data, headers))
-                book_credit(billing.engine, one, data, "test", billing.clock, billing.limits, renewal=until)
+                received = ReceivedCredit(one, data, "test", renewal=until)
+                book_credits(billing.engine, [received], billing.clock, billing.limits)
 
     def last_days(self):
         balances = compute_balances(self.billing.read(read_entries, "S-1"))

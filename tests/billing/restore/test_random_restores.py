@@ -1,0 +1,115 @@
+"""Whatever happened to credits since the dump, a restore with Kafka intact repeats it in the same order."""
+
+from collections import Counter
+from contextlib import suppress
+from random import Random
+
+import pytest
+from msgspec.structs import replace
+
+from garant.errors import Conflict, InvalidRequest
+from garant.events.codec import decode_billing_event
+from garant.money import format_amount
+from garant.time import DAY, SECOND
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.claims.store import list_claims
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.roll_forward.store import read_rows
+from tests.billing.credits.test_roll_forward import FEBRUARY, JANUARY, go_to
+from tests.billing.credits.test_write_offs import LOST, issue_on, write_off
+from tests.billing.helper import CREDIT, RULES, credit
+from tests.billing.restores import Restorable
+from tests.effort import tries
+
+
+@pytest.fixture
+def it(billing):
+    """Has an invoiced subscription and a daily limit of 50.00."""
+    it = Restorable(billing.engine, billing.clock)
+    it.limits = replace(it.limits, per_account=50_00)
+    it.clock.now -= 20 * DAY
+    it.start()
+    issue_on(it, "2025-01-01")
+    go_to(it, "01-05")
+    return it
+
+
+def revise(it, total, period="2025-11", **conditions):
+    """Books the next revision of a credit, a second from now."""
+    it.clock.now += SECOND
+    earlier = [one for one in it.read(read_entries, "S-1") if one.kind == "credit" and one.period == period]
+    amount = format_amount(total - sum(one.amount for one in earlier))
+    revision = {"total": format_amount(total), "revision": len(earlier) + 1, "period": period}
+    return it.book(credit(amount, **revision, **conditions))
+
+
+def read_state(it):
+    """The balances, the holds, the number of events, and each day's figures in the roll-forward."""
+    figures = Counter()
+    for days in (JANUARY, FEBRUARY):
+        for row in it.read(read_rows, *days, RULES.zone, it.clock()):
+            figures[days[0].month, row.figure, str(row.day), row.credit] += row.amount
+    balances = compute_balances(it.read(read_entries, "S-1"))
+    return {
+        "balances": {one.credit: (one.status, one.granted, one.open, one.written_off) for one in balances},
+        "held": it.held_amounts(),
+        "events": len(it.published()),
+        **{key: amount for key, amount in figures.items() if amount},
+    }
+
+
+def test_a_restore_does_not_release_a_credit_that_was_held_again(it):
+    revise(it, 120_00)
+    it.dump()
+    it.release()
+    assert revise(it, 45_00) == "booked"
+    it.clock.now += DAY
+    assert revise(it, 120_00) == "held"
+    events = it.published()
+    it.restore()
+    assert (it.held_amounts(), it.published()) == ({CREDIT: "120.00"}, events)
+
+
+def test_the_claim_of_a_held_credit_survives_and_approves_nothing(it):
+    assert revise(it, 120_00, claim={"until": "2026-01-25"}) == "booked"
+    it.dump()
+    it.claim(CREDIT, "by-email")
+    events = it.published()
+    it.restore()
+    (claim,) = it.read(list_claims, "S-1")
+    assert (claim.accepted, str(claim.asked_on)) == (True, "2026-01-05")
+    assert (it.held_amounts(), it.published()) == ({CREDIT: "120.00"}, events)
+    (event,) = (decode_billing_event(one.value) for one in events)
+    assert (event.amount, event.total, event.decision.kind) == (0, 0, "claim-recorded")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(tries(80)))
+def test_any_history_keeps_its_holds_and_its_days(it, seed):
+    chance, periods = Random(seed), ["2025-10", "2025-11"]
+    conditions = LOST | chance.choice([{}, {}, {"claim": {"until": "2026-01-25"}}])
+    it.limits = replace(it.limits, review_claims=chance.random() < 0.3)
+    if chance.random() < 0.5:
+        it.cancel("2026-01-01")
+    steps = [
+        *[lambda id: revise(it, chance.choice([10_00, 30_00, 45_00, 120_00]), id[-7:], **conditions)] * 4,
+        lambda id: it.settle(id, chance.choice(["5.00", "30.00"]), str(it.clock())),
+        lambda id: it.release(id, str(it.clock())),
+        lambda id: it.claim(id, str(it.clock())),
+        it.decline,
+        it.reinstate,
+    ]
+    dumped_before, booked = chance.randrange(5), set()
+    for step in range(10):
+        if step == dumped_before:
+            it.dump()
+        it.clock.now += chance.choice([0, 0, 3, 6]) * DAY + SECOND
+        id = f"S-1/uptime/{chance.choice(periods)}"
+        with suppress(Conflict, InvalidRequest):
+            (chance.choice(steps) if id in booked else steps[0])(id)
+        booked.add(id)
+        write_off(it)
+    before = read_state(it)
+    it.restore()
+    write_off(it)
+    assert read_state(it) == before
