@@ -127,4 +127,4 @@ def restore_goodwill(engine: Engine, event: CreditApproved, by: CreditDecision, 
         else:
             book_restored_events(connection, event.subscription, event.credit)  # such as its release
             revision = plan_withdrawal(connection, event.credit, by)
-        book_restored(connection, revision, by.at, limits)
+        book_restored(connection, replace(revision, is_backdated=True), by.at, limits)

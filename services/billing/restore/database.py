@@ -6,7 +6,7 @@ dump, and with each what the events say became of it. Whatever crashes in betwee
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -94,7 +94,7 @@ _OUTBOXES = (EVENT_OUTBOX, CREDIT_OUTBOX)
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
-    """Books what Kafka has and the database has lost, if anything. Other instances may run meanwhile.
+    """Books what Kafka has and the database has lost, if anything. Other instances may start meanwhile.
 
     Raises DatabaseOutOfSync where Kafka is the older one, or the database was used after it was restored, and
     like `read_topic`.
@@ -277,10 +277,11 @@ def book_lost_credits(
     so that the daily limits hold the same credits as the first time. With `rules`, it also books the lost
     write-offs in between."""
     with read_transaction(engine) as connection:
-        lost = select(*credit_events.c["recorded_at", "event"]).join(unbooked_events)
-        rows = connection.execute(lost.order_by(unbooked_events.c.sequence))
-        events = deque((row.recorded_at, decode_billing_event(row.event.encode())) for row in rows)
-    revised = set[str]()
+        events = _read_unbooked(connection)
+    revised, turns = set[str](), defaultdict[str, list[tuple[int, int]]](list)
+    for turn, _, event in events:
+        if isinstance(event, CreditApproved):
+            turns[event.credit].append((event.revision, turn))
 
     def write_off(until: int, among: Among = None) -> None:
         if rules is not None:
@@ -288,7 +289,7 @@ def book_lost_credits(
 
     def book_events(before: float) -> None:
         while events and events[0][0] < before:
-            recorded_at, event = events.popleft()
+            _, recorded_at, event = events.popleft()
             at = Instant(min(recorded_at, clock()))
             write_off(at, [event.subscription])
             if isinstance(event, CreditApproved) and event.decision and event.decision.kind == GOODWILL:
@@ -307,13 +308,26 @@ def book_lost_credits(
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
             credit = decode_credit(value)
+            # Billing booked the record a little later, so events of earlier revisions can lie in between.
+            earlier = (turn for revision, turn in turns[credit.credit] if revision < credit.revision)
+            book_events(before=max(earlier, default=0) + 1)
             write_off(granted_at(), [credit.subscription])
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
                 note_backdated(connection, record.timestamp_ms)
-            renewal = read_renewal(record.headers)
-            received = ReceivedCredit(credit, value, origin, renewal=renewal, is_backdated=True)
+            renewal, is_past = read_renewal(record.headers), record.timestamp_ms <= clock()
+            received = ReceivedCredit(credit, value, origin, renewal=renewal, is_backdated=is_past)
             if book_credits(engine, [received], granted_at, limits) != ["quarantined"]:
                 revised.add(credit.credit)
     book_events(before=inf)
     write_off(clock())
+
+
+def _read_unbooked(connection: Connection) -> deque[tuple[int, int, BillingEvent]]:
+    """Returns the restored events in their order, each with its turn and its recorded time (ms). The two are
+    equal unless the clock was set back afterwards: no event's turn is later than that of the next one."""
+    lost = select(*credit_events.c["recorded_at", "event"]).join(unbooked_events)
+    events = deque[tuple[int, int, BillingEvent]]()
+    for at, text in connection.execute(lost.order_by(unbooked_events.c.sequence.desc())):
+        events.appendleft((min(at, events[0][0]) if events else at, at, decode_billing_event(text.encode())))
+    return events

@@ -10,13 +10,14 @@ from msgspec.structs import replace
 from garant.errors import Conflict, InvalidRequest
 from garant.events.codec import decode_billing_event
 from garant.money import format_amount
-from garant.time import DAY, SECOND
+from garant.time import DAY, HOUR, SECOND
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.roll_forward.store import read_rows
 from tests.billing.credits.test_roll_forward import FEBRUARY, JANUARY, go_to
 from tests.billing.credits.test_write_offs import LOST, issue_on, write_off
+from tests.billing.goodwill import give_goodwill
 from tests.billing.helper import CREDIT, RULES, credit
 from tests.billing.restores import Restorable
 from tests.effort import tries
@@ -56,6 +57,77 @@ def read_state(it):
         "events": len(it.published()),
         **{key: amount for key, amount in figures.items() if amount},
     }
+
+
+def assert_restore_changes_nothing(it):
+    it.clock.now += DAY
+    before = read_state(it)
+    it.restore()
+    write_off(it)
+    assert read_state(it) == before
+
+
+def lag(it):
+    """Makes the last credit reach Kafka two seconds before billing booked it."""
+    it.records[-1] = it.records[-1]._replace(timestamp_ms=it.records[-1].timestamp_ms - 2 * SECOND)
+
+
+@pytest.mark.parametrize("period", ["2025-11", "2025"], ids=["increase", "replacement"])
+def test_a_decline_holds_a_credit_that_was_already_on_its_way(it, period):
+    revise(it, 20_00)
+    it.dump()
+    it.clock.now += HOUR
+    it.decline()
+    assert revise(it, 25_00, period) == "held"
+    lag(it)
+    assert_restore_changes_nothing(it)
+
+
+def test_an_increase_that_was_on_its_way_during_a_release_counts_towards_the_limit(it):
+    revise(it, 120_00)
+    it.dump()
+    it.clock.now += DAY
+    it.release()
+    assert revise(it, 160_00) == "booked"
+    lag(it)
+    assert revise(it, 40_00, "2025-10") == "held"
+    assert_restore_changes_nothing(it)
+
+
+def test_decisions_keep_their_order_although_the_clock_was_set_back(it):
+    revise(it, 20_00)
+    it.dump()
+    it.clock.now += 10 * HOUR
+    it.decline()
+    it.clock.now -= 9 * HOUR
+    it.reinstate()
+    revise(it, 45_00)
+    assert_restore_changes_nothing(it)
+
+
+def test_a_paid_credit_stays_paid_on_a_server_whose_clock_is_behind(it):
+    it.dump()
+    revise(it, 20_00)
+    it.settle(CREDIT, "20.00")
+    it.clock.now -= HOUR
+    it.records[-1] = it.records[-1]._replace(timestamp_ms=it.records[-1].timestamp_ms + SECOND)
+    it.restore()
+    assert it.open_amounts() == {CREDIT: "0.00"}
+
+
+def test_paying_goodwill_does_not_move_the_earlier_write_offs_of_other_credits(it):
+    it.cancel("2026-01-01")
+    it.dump()
+    it.clock.now += SECOND
+    goodwill = give_goodwill(it)
+    for total in (30_00, 45_00):
+        it.clock.now += DAY
+        revise(it, total, **LOST)
+        write_off(it)
+    it.clock.now += DAY
+    it.settle(goodwill, "5.00")
+    write_off(it)
+    assert_restore_changes_nothing(it)
 
 
 def test_a_restore_does_not_release_a_credit_that_was_held_again(it):

@@ -14,7 +14,7 @@ from sqlalchemy import Connection, delete, func, insert, select
 
 from garant.events import Credit, CreditApproved, CreditDecision
 from garant.events.billing import GOODWILL
-from garant.events.codec import decode_credit
+from garant.events.codec import decode_billing_event, decode_credit
 from garant.money import Amount
 from garant.time import Instant, format_instant
 from services.billing.credits.balances import DECLINE, CreditBalance, LedgerEntry, compute_balances
@@ -23,7 +23,14 @@ from services.billing.credits.events import publish_approved
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.write_offs.entries import IS_DECLINE, add_write_off, book_write_offs
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import claims, credit_reviews, ledger_entries, unbooked_events, write_offs
+from services.billing.tables import (
+    claims,
+    credit_events,
+    credit_reviews,
+    ledger_entries,
+    unbooked_events,
+    write_offs,
+)
 from shared.calendar import day_start, local_date
 from shared.database import insert_all
 from shared.terms.credit_periods import period_dates
@@ -59,13 +66,23 @@ def find_replacements(connection: Connection, credits: Sequence[Credit], now: In
     changes = select(*_entry["credit", "note", "booked_at"]).join(write_offs).where(*of_batch, IS_DECLINE)
     last = {row.credit: row for row in connection.execute(changes.order_by(_entry.sequence))}
     # A restore books the withdrawal of a decline ahead of its time.
-    if not (declined := [row.credit for row in last.values() if row.note or row.booked_at > now]):
+    declined = [row.credit for row in last.values() if row.note or row.booked_at > now]
+    if not (declined := declined + _list_recovered_declines(connection, credits)):
         return set()
     revisions = select(_entry.record).where(_entry.credit.in_(declined), _entry.total > 0)
     earlier = [decode_credit(record.encode()) for record in connection.scalars(revisions)]
     zone = accepted_terms(connection).zone
     pairs = ((old, new) for old in earlier for new in credits if old.subscription == new.subscription)
     return {new.credit for old, new in pairs if old.credit != new.credit and _overlap(old, new, zone)}
+
+
+def _list_recovered_declines(connection: Connection, credits: Sequence[Credit]) -> list[str]:
+    """Returns the credits whose decline a restore has yet to book. Nothing records when billing first booked
+    a held credit, so any of these declines may have come before it."""
+    waiting = select(credit_events.c.event).join(unbooked_events)
+    waiting = waiting.where(unbooked_events.c.subscription.in_({one.subscription for one in credits}))
+    events = (decode_billing_event(text.encode()) for text in connection.scalars(waiting))
+    return [one.credit for one in events if one.decision and one.decision.kind == DECLINE]
 
 
 def _overlap(old: Credit, new: Credit, zone: str) -> bool:
