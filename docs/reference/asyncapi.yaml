@@ -2810,10 +2810,9 @@ components:
         decision:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-            `kind` is `decline`, `goodwill`, `claim`, `claim-recorded` or `settlement`, and later releases may add
-            kinds. `amount` is the part of the credit that the decision covers from now on, so it is 0 if the decision
-            was taken back. A `claim` awaits approval, whereas `claim-recorded` is the valid claim of a credit that
-            is held or declined. The `at` of both is the start of the day on which the customer asked.
+            `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount`
+            is the part of the credit that the decision covers from now on, so it is 0 if the decision was taken
+            back. A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
           type:
           - object
           - 'null'
@@ -2857,10 +2856,9 @@ components:
     CreditDecision:
       title: CreditDecision
       description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-        `kind` is `decline`, `goodwill`, `claim`, `claim-recorded` or `settlement`, and later releases may add kinds.
-        `amount` is the part of the credit that the decision covers from now on, so it is 0 if the decision was
-        taken back. A `claim` awaits approval, whereas `claim-recorded` is the valid claim of a credit that is held
-        or declined. The `at` of both is the start of the day on which the customer asked.
+        `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount` is
+        the part of the credit that the decision covers from now on, so it is 0 if the decision was taken back.
+        A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
       type: object
       properties:
         kind:
@@ -3014,10 +3012,9 @@ components:
         decision:
           title: CreditDecision
           description: What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
-            `kind` is `decline`, `goodwill`, `claim`, `claim-recorded` or `settlement`, and later releases may add
-            kinds. `amount` is the part of the credit that the decision covers from now on, so it is 0 if the decision
-            was taken back. A `claim` awaits approval, whereas `claim-recorded` is the valid claim of a credit that
-            is held or declined. The `at` of both is the start of the day on which the customer asked.
+            `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount`
+            is the part of the credit that the decision covers from now on, so it is 0 if the decision was taken
+            back. A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
           type:
           - object
           - 'null'

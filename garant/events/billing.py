@@ -28,10 +28,9 @@ class GoodwillRevision(CreditGranted, frozen=True):
 class CreditDecision(Struct, frozen=True):
     """What a person decided about a credit. The customer reads `reason`, and only staff see `author`.
 
-    `kind` is `decline`, `goodwill`, `claim`, `claim-recorded` or `settlement`, and later releases may add
-    kinds. `amount` is the part of the credit that the decision covers from now on, so it is 0 if the decision
-    was taken back. A `claim` awaits approval, whereas `claim-recorded` is the valid claim of a credit that is
-    held or declined. The `at` of both is the start of the day on which the customer asked.
+    `kind` is `decline`, `goodwill`, `claim` or `settlement`, and later releases may add kinds. `amount` is
+    the part of the credit that the decision covers from now on, so it is 0 if the decision was taken back.
+    A `claim` awaits approval, and its `at` is the start of the day on which the customer asked.
     """
 
     kind: Id

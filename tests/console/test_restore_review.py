@@ -46,13 +46,13 @@ def read_checklist(review, language="en", uses=lambda _: True, seller=None, is_h
 @pytest.mark.parametrize(
     ("database", "lost", "lost_with_kafka"),
     [
-        ("billing", {"credit notes"}, {"Subscriptions"}),
+        ("billing", {"credit notes", "Claims"}, {"Subscriptions"}),
         ("status", {"Webhooks"}, {"Unsubscriptions"}),
         ("support", {"sign-in links", "Staff and contacts", "reply templates"}, {"opt-outs", "counts twice"}),
     ],
 )
 def test_only_what_the_restored_database_can_lose_is_listed(database, lost, lost_with_kafka):
-    words = f"credit notes|Webhooks|sign-in links|Staff and contacts|reply templates|{ON_KAFKA}"
+    words = f"credit notes|Claims|Webhooks|sign-in links|Staff and contacts|reply templates|{ON_KAFKA}"
     assert {*re.findall(words, read_checklist(new_review(database, is_kafka_intact=True)))} == lost
     always = {"Erasures of people", "Terms, targets", "Locations"}
     assert {*re.findall(words, read_checklist(new_review(database)))} == lost | lost_with_kafka | always

@@ -60,14 +60,14 @@ def publish_all_approved(
     clock: Clock,
     decision: CreditDecision | None = None,
     author: str | None = None,
-) -> set[str]:
-    """Does the work of `publish_approved` for each of `balances`, in order, and returns the ids of the
-    credits whose approved amount rose. A credit may appear in `balances` several times."""
+) -> None:
+    """Does the work of `publish_approved` for each of `balances`, in order. A credit may appear in `balances`
+    several times."""
     if decision is None:
         queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
         balances = [one for one in balances if _may_be_approved(one)]
     if not balances:
-        return set()
+        return
     approved, events = read_approved(connection, {one.subscription for one in balances}), []
     author = name_author(decision.author if decision else author)
     for balance in balances:
@@ -96,7 +96,6 @@ def publish_all_approved(
             events.append((event, {"subscription": event.subscription, "author": author}))
     CREDIT_OUTBOX.add_all(connection, events, clock)
     queue_credits(connection, [event for event, _ in events if event.amount], (), clock)
-    return {event.credit for event, _ in events if event.amount > 0}
 
 
 def name_author(author: str | None) -> str | None:

@@ -19,7 +19,7 @@ from garant.events.billing import SettledBy
 from garant.events.codec import decode_billing_event
 from garant.time import Instant
 from services.billing.credits.balances import DECLINE, OFFSET_NOTE, PRICE, RESTORED
-from services.billing.credits.claims.coverage import CLAIM_RECORDED, CLAIM_TO_APPROVE, hold_revision
+from services.billing.credits.claims.coverage import hold_revision
 from services.billing.credits.purposes import CREDIT_NOTE, Purpose
 from services.billing.credits.restated import is_restated
 from services.billing.credits.write_offs.declines import book_decline, end_increase_hold
@@ -91,9 +91,8 @@ def book_restored_events(
                 is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
-            if event.decision and event.decision.kind in (CLAIM_TO_APPROVE, CLAIM_RECORDED):
-                if event.decision.kind == CLAIM_TO_APPROVE:
-                    hold_revision(connection, credit, event.revision)
+            if event.decision and event.decision.kind == "claim":
+                hold_revision(connection, credit, event.revision)
                 _claim(connection, event, row.recorded_at, event.decision.author, event.decision)
             elif event.amount:  # otherwise the event only records a decision
                 _claim(connection, event, row.recorded_at, author)

@@ -21,6 +21,7 @@ _LOSSES: dict[str, list[tuple[str, str | None, Feature | None]]] = {
         ("repeat_people", "support", None),
         ("repeat_settings", "support", None),
         ("repeat_billing", "billing", None),
+        ("repeat_claims", "billing", "claims"),
         ("repeat_invoices", "billing", "invoices"),
         ("repeat_incidents", "status", None),
         ("repeat_status", "status", None),

@@ -8,11 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from garant.errors import Conflict, InvalidRequest
-from garant.events.codec import decode_billing_event
 from garant.money import format_amount
 from garant.time import DAY, HOUR, SECOND
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.claims.store import list_claims
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.roll_forward.store import read_rows
 from tests.billing.credits.test_roll_forward import FEBRUARY, JANUARY, go_to
@@ -142,17 +141,12 @@ def test_a_restore_does_not_release_a_credit_that_was_held_again(it):
     assert (it.held_amounts(), it.published()) == ({CREDIT: "120.00"}, events)
 
 
-def test_the_claim_of_a_held_credit_survives_and_approves_nothing(it):
-    assert revise(it, 120_00, claim={"until": "2026-01-25"}) == "booked"
-    it.dump()
-    it.claim(CREDIT, "by-email")
-    events = it.published()
-    it.restore()
-    (claim,) = it.read(list_claims, "S-1")
-    assert (claim.accepted, str(claim.asked_on)) == (True, "2026-01-05")
-    assert (it.held_amounts(), it.published()) == ({CREDIT: "120.00"}, events)
-    (event,) = (decode_billing_event(one.value) for one in events)
-    assert (event.amount, event.total, event.decision.kind) == (0, 0, "claim-recorded")
+def claim_if_published(it, id):
+    """Skips the claim of a held or declined credit: it has no event, so staff record it again."""
+    (balance,) = (one for one in compute_balances(it.read(read_entries, "S-1")) if one.credit == id)
+    is_reviewed = it.limits.review_claims
+    if is_reviewed or not (balance.needs_release or balance.written_off or balance.settled):
+        record_claim(it.engine, "S-1", Claim(id, "anna"), str(it.clock()), RULES.zone, it.clock, is_reviewed)
 
 
 @pytest.mark.slow
@@ -167,7 +161,7 @@ def test_any_history_keeps_its_holds_and_its_days(it, seed):
         *[lambda id: revise(it, chance.choice([10_00, 30_00, 45_00, 120_00]), id[-7:], **conditions)] * 4,
         lambda id: it.settle(id, chance.choice(["5.00", "30.00"]), str(it.clock())),
         lambda id: it.release(id, str(it.clock())),
-        lambda id: it.claim(id, str(it.clock())),
+        lambda id: claim_if_published(it, id),
         it.decline,
         it.reinstate,
     ]

@@ -33,10 +33,6 @@ from shared.calendar import day_start
 from shared.database import insert_all, insert_missing
 from shared.terms.credit_periods import period_dates, split_credit_id
 
-CLAIM_TO_APPROVE, CLAIM_RECORDED = "claim", "claim-recorded"
-"""The kinds of `CreditDecision` for a claim that approves nothing: it awaits approval itself, or its credit
-is held or declined."""
-
 
 def apply_claims(
     connection: Connection, balances: Sequence[CreditBalance], now: Instant, review: bool = False
@@ -71,20 +67,15 @@ def apply_claims(
 
 
 def publish_claimed(connection: Connection, balances: Sequence[CreditBalance], now: Instant) -> None:
-    """Publishes the approvals of credits that were just claimed, each in the name of whoever claimed it. A
-    claim that leads to no approval is published as a decision, so that a restore finds it."""
+    """Publishes the approvals of credits that were just claimed, each in the name of whoever claimed it."""
     if not balances:
         return
     c = claims.c
-    accepted = select(claims).where(c.accepted, c.credit.in_([one.credit for one in balances]))
+    accepted = select(c.credit, c.author).where(c.accepted, c.credit.in_([one.credit for one in balances]))
     accepted = accepted.where(c.subscription.in_({one.subscription for one in balances}))
-    by_credit, approved = {row.credit: row for row in connection.execute(accepted)}, set[str]()
-    for author, theirs in groupby(balances, lambda one: by_credit[one.credit].author):
-        approved |= publish_all_approved(connection, list(theirs), lambda: now, author=author)
-    for balance in balances:
-        if balance.credit not in approved and not balance.has_claim_hold:
-            claim = by_credit[balance.credit]
-            _publish_claim(connection, balance, claim.author, claim.asked_on, now)
+    authors = dict(connection.execute(accepted).all())
+    for author, theirs in groupby(balances, lambda one: authors[one.credit]):
+        publish_all_approved(connection, list(theirs), lambda: now, author=author)
 
 
 def hold_claim(
@@ -93,19 +84,12 @@ def hold_claim(
     """Holds a claimed credit, publishes the claim so that a restore finds it, and returns the new balance."""
     hold_revision(connection, balance.credit, max(balance.revisions))
     held = replace(balance, has_claim_hold=True, review=balance.review or "claim")
-    _publish_claim(connection, held, author, asked_on, now)
+    author = name_author(author) or ""  # events are never erased, so they quote nothing from the claim
+    asked_at = day_start(asked_on, accepted_terms(connection).zone)
+    decision = CreditDecision("claim", held.granted, "awaits approval", author, Instant(asked_at))
+    publish_approved(connection, held, lambda: now, decision)
     queue_credits(connection, (), [held], lambda: now)
     return held
-
-
-def _publish_claim(
-    connection: Connection, balance: CreditBalance, author: str, asked_on: date, now: Instant
-) -> None:
-    # Events are never erased, so they quote nothing from the claim.
-    kind, reason = (CLAIM_TO_APPROVE, "awaits approval") if balance.has_claim_hold else (CLAIM_RECORDED, "")
-    asked_at = Instant(day_start(asked_on, accepted_terms(connection).zone))
-    decision = CreditDecision(kind, balance.granted, reason, name_author(author) or "", asked_at)
-    publish_approved(connection, balance, lambda: now, decision)
 
 
 def hold_revision(connection: Connection, credit: str, revision: int) -> None:
