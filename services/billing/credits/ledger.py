@@ -374,7 +374,8 @@ def _book(
     credits, day = [one.credit for one in received], local_date(now, limits.zone)
     records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
     to_accounts, to_all = _read_granted(connection, credits, day)
-    replacements, deadlines = find_replacements(connection, credits, now), read_deadlines(connection, credits)
+    replacements = find_replacements(connection, credits, now, any(one.is_backdated for one in received))
+    deadlines = read_deadlines(connection, credits)
     results: list[BookingResult] = []
     balances: list[CreditBalance] = []
     new: list[_Checked] = []

@@ -59,7 +59,9 @@ def book_decline(
     add_write_off(connection, of, amount, decision.at, key, decision.reason, author, **fields)
 
 
-def find_replacements(connection: Connection, credits: Sequence[Credit], now: Instant) -> set[str]:
+def find_replacements(
+    connection: Connection, credits: Sequence[Credit], now: Instant, is_restore: bool = False
+) -> set[str]:
     """Returns the ids of the `credits` that share time or late tickets with a declined credit. A correction
     can grant a declined amount again under such an id, even before it withdraws the declined credit."""
     of_batch = _entry.subscription.in_({one.subscription for one in credits}), _entry.cause != GOODWILL
@@ -67,7 +69,9 @@ def find_replacements(connection: Connection, credits: Sequence[Credit], now: In
     last = {row.credit: row for row in connection.execute(changes.order_by(_entry.sequence))}
     # A restore books the withdrawal of a decline ahead of its time.
     declined = [row.credit for row in last.values() if row.note or row.booked_at > now]
-    if not (declined := declined + _list_recovered_declines(connection, credits)):
+    if is_restore:
+        declined += _list_recovered_declines(connection, credits)
+    if not declined:
         return set()
     revisions = select(_entry.record).where(_entry.credit.in_(declined), _entry.total > 0)
     earlier = [decode_credit(record.encode()) for record in connection.scalars(revisions)]
