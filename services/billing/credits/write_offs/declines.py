@@ -86,7 +86,8 @@ def _list_recovered_declines(connection: Connection, credits: Sequence[Credit]) 
     waiting = select(credit_events.c.event).join(unbooked_events)
     waiting = waiting.where(unbooked_events.c.subscription.in_({one.subscription for one in credits}))
     events = (decode_billing_event(text.encode()) for text in connection.scalars(waiting))
-    return [one.credit for one in events if one.decision and one.decision.kind == DECLINE]
+    earned = (one for one in events if isinstance(one, CreditApproved) and one.cause != GOODWILL)
+    return [one.credit for one in earned if one.decision and one.decision.kind == DECLINE]
 
 
 def _overlap(old: Credit, new: Credit, zone: str) -> bool:
