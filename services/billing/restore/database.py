@@ -12,6 +12,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 from pathlib import Path
+from typing import NamedTuple
 
 import structlog
 from sqlalchemy import Connection, Engine, delete, insert, select
@@ -278,18 +279,18 @@ def book_lost_credits(
     write-offs in between."""
     with read_transaction(engine) as connection:
         events = _read_unbooked(connection)
-    revised, turns = set[str](), defaultdict[str, list[tuple[int, int]]](list)
-    for turn, _, event in events:
+    revised, approvals = set[str](), defaultdict[str, list[tuple[int, int]]](list)
+    for event, _, due_at in events:
         if isinstance(event, CreditApproved):
-            turns[event.credit].append((event.revision, turn))
+            approvals[event.credit].append((event.revision, due_at))
 
     def write_off(until: int, among: Among = None) -> None:
         if rules is not None:
             restore_write_offs(engine, rules, until, among)
 
     def book_events(before: float) -> None:
-        while events and events[0][0] < before:
-            _, recorded_at, event = events.popleft()
+        while events and events[0].due_at < before:
+            event, recorded_at, _ = events.popleft()
             at = Instant(min(recorded_at, clock()))
             write_off(at, [event.subscription])
             if isinstance(event, CreditApproved) and event.decision and event.decision.kind == GOODWILL:
@@ -309,7 +310,7 @@ def book_lost_credits(
         with suppress(Undecodable):  # the consumer sends it to dead.letters
             credit = decode_credit(value)
             # Billing booked the record a little later, so events of earlier revisions can lie in between.
-            earlier = (turn for revision, turn in turns[credit.credit] if revision < credit.revision)
+            earlier = (due_at for revision, due_at in approvals[credit.credit] if revision < credit.revision)
             book_events(before=max(earlier, default=0) + 1)
             write_off(granted_at(), [credit.subscription])
             with write_transaction(engine) as connection:
@@ -323,11 +324,23 @@ def book_lost_credits(
     write_off(clock())
 
 
-def _read_unbooked(connection: Connection) -> deque[tuple[int, int, BillingEvent]]:
-    """Returns the restored events in their order, each with its turn and its recorded time (ms). The two are
-    equal unless the clock was set back afterwards: no event's turn is later than that of the next one."""
+class _UnbookedEvent(NamedTuple):
+    """A restored event that is still to be booked. Times are in milliseconds.
+
+    `due_at` places the event among the lost credits. It equals `recorded_at`, unless the clock was set back
+    afterwards. It is then the earliest time of the following events, so that none of them overtakes this one.
+    """
+
+    event: BillingEvent
+    recorded_at: int
+    due_at: int
+
+
+def _read_unbooked(connection: Connection) -> deque[_UnbookedEvent]:
+    """Returns the restored events that are still to be booked, in the order of their numbers."""
     lost = select(*credit_events.c["recorded_at", "event"]).join(unbooked_events)
-    events = deque[tuple[int, int, BillingEvent]]()
-    for at, text in connection.execute(lost.order_by(unbooked_events.c.sequence.desc())):
-        events.appendleft((min(at, events[0][0]) if events else at, at, decode_billing_event(text.encode())))
+    events = deque[_UnbookedEvent]()
+    for recorded_at, text in connection.execute(lost.order_by(unbooked_events.c.sequence.desc())):
+        due_at = min(recorded_at, events[0].due_at) if events else recorded_at
+        events.appendleft(_UnbookedEvent(decode_billing_event(text.encode()), recorded_at, due_at))
     return events
