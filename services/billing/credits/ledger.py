@@ -218,8 +218,11 @@ def read_unreleased_entries(
 class ReceivedCredit(Struct, frozen=True):
     """A credit revision to book. `record` is the raw Kafka record that it was decoded from, and `origin` is
     the record's position in Kafka. Goodwill comes from a `decision` instead, and `was_held` says that a limit
-    held it before a restore. `renewal` is the last day for a claim that the record's header offers. A restore
-    that books a revision at its original time sets `is_backdated`, and books later events in their turn."""
+    held it before a restore. `renewal` is the last day for a claim that the record's header offers.
+
+    `is_backdated` means that a restore books the revision at its original time. Recovered events with a later
+    time then keep waiting, and the caller must book them.
+    """
 
     credit: Credit
     record: bytes
@@ -361,7 +364,8 @@ def book_restored(
 
 
 def publish_restored(connection: Connection, subscription: str, credit: str, now: Instant) -> None:
-    """Like `publish_credit`, but not before all recovered events of the credit are booked."""
+    """Publishes how much of a credit invoices may deduct, unless recovered events of the credit are still
+    to be booked. Until then, the credit's balance is out of date."""
     if not connection.scalar(_RESTORED, {"credits": [credit]}):
         publish_credit(connection, subscription, credit, lambda: now)
 

@@ -1,9 +1,9 @@
 """After a database restore, books the events that were recovered from the topic billing.credits.
 
 The restored database may also lack the credit of such an event, until the credit arrives again from
-sla.credits. The event then waits, and is booked in the same transaction as its credit, or by the restore
-before billing serves requests. A paid credit therefore never appears as open, and a released credit never
-appears as held. This module publishes no events.
+sla.credits. The event then waits. A starting instance books all events that it can before it serves requests,
+and any other event is booked in the same transaction as its credit. That instance therefore never shows a
+paid credit as open, or a released credit as held. This module publishes no events.
 """
 
 from __future__ import annotations

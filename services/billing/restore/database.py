@@ -1,7 +1,7 @@
 """Brings a database that was restored from a dump up to date with Kafka, before billing uses it.
 
-Billing gets its own events back with their numbers, in one transaction. Then it books the credits since the
-dump, and with each what the events say became of it. Whatever crashes in between, the next start goes on.
+Billing gets its own events back with their numbers, in one transaction. Then it books those events and the
+credits since the dump, in their original order. After a crash in between, the next start continues.
 """
 
 from __future__ import annotations
@@ -309,13 +309,15 @@ def book_lost_credits(
         granted_at = partial(Instant, min(record.timestamp_ms, clock()))
         with suppress(Undecodable):  # the consumer sends it to dead.letters
             credit = decode_credit(value)
-            # Billing booked the record a little later, so events of earlier revisions can lie in between.
+            # Billing first booked this revision some time after Kafka had received it. An event about an
+            # earlier revision came before that booking, even if its time is later than the record's.
             earlier = (due_at for revision, due_at in approvals[credit.credit] if revision < credit.revision)
             book_events(before=max(earlier, default=0) + 1)
             write_off(granted_at(), [credit.subscription])
             with write_transaction(engine) as connection:
                 mark_unchecked(connection, [credit])
                 note_backdated(connection, record.timestamp_ms)
+            # A record that is ahead of this machine's clock cannot be booked at its original time.
             renewal, is_past = read_renewal(record.headers), record.timestamp_ms <= clock()
             received = ReceivedCredit(credit, value, origin, renewal=renewal, is_backdated=is_past)
             if book_credits(engine, [received], granted_at, limits) != ["quarantined"]:

@@ -63,7 +63,10 @@ def find_replacements(
     connection: Connection, credits: Sequence[Credit], now: Instant, is_restore: bool = False
 ) -> set[str]:
     """Returns the ids of the `credits` that share time or late tickets with a declined credit. A correction
-    can grant a declined amount again under such an id, even before it withdraws the declined credit."""
+    can grant a declined amount again under such an id, even before it withdraws the declined credit.
+
+    With `is_restore`, declines that were recovered from Kafka count too, although they are not booked yet.
+    """
     of_batch = _entry.subscription.in_({one.subscription for one in credits}), _entry.cause != GOODWILL
     changes = select(*_entry["credit", "note", "booked_at"]).join(write_offs).where(*of_batch, IS_DECLINE)
     last = {row.credit: row for row in connection.execute(changes.order_by(_entry.sequence))}
