@@ -43,6 +43,9 @@ class ConsoleSettings(Settings):
     """Where customers find their portal; empty: there is none."""
     dashboards_url: str = ""
     """Where staff find the dashboards in Grafana; the console has a link to them."""
+    other_programs: bool = True
+    """Whether the vendor's own programs may read Garant's events or APIs. If so, staff are warned before
+    they first use a feature that such a program must know."""
     zone: ZoneName = "Europe/Zurich"
     """The time zone in which instants are shown. Unless it is set, the terms decide: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")

@@ -105,6 +105,11 @@ class RequestContext(PageContext):
         """The languages that the vendor offers to its customers."""
         return Brand(language=self.profile.language, languages=self.profile.languages).offered_languages()
 
+    @property
+    def warns_programmers(self) -> bool:
+        """Whether pages say what the vendor's own programs must know before a feature is first used."""
+        return self.console.settings.other_programs
+
     @cached_property
     def features(self) -> list[list[str] | None]:
         asked = [self.start(partial(one.read, self.now)) for one in self.console.features]

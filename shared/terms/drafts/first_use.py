@@ -10,6 +10,9 @@ from garant.events.terms_forms import first_form
 from garant.terms import Terms
 from shared.terms.drafts.findings import Finding, find_in_all_plans
 
+FOR_PROGRAMMERS = ("new_yearly_period", "new_credit_cause", "new_resolution_events", "new_deadline_event")
+"""The warnings that matter only where the vendor's own programs read Garant's events."""
+
 
 def find_first_uses(terms: Terms, earlier: Sequence[Terms]) -> list[Finding]:
     """A warning for each feature of `terms` that needs preparing and that no `earlier` terms have."""
