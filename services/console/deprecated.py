@@ -19,11 +19,13 @@ from garant.time import HOUR, parse_instant
 from services.console.lookups.budgets import Shape, fetch_budgets
 from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.lists import read_list, read_with_account
+from services.console.screens.customers.target_picker import TargetPicker
 from services.console.screens.terms.controls import CONTROLS
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.task import Task, call_if_offered
 from shared.alerts.wording import describe_expiry
 from shared.security.certificate_watch import list_expiring
+from shared.user_input.words import spellings
 
 Row = Mapping[str, Any]
 _TIERS = CONTROLS["uptime"].parts["credit"].parts["tiers"]
@@ -190,3 +192,24 @@ class Service(Struct, frozen=True):
 def count_tiers(fields: Mapping[str, str]) -> int:
     """How many rows for tiers the form has."""
     return len(_TIERS.rows(fields))
+
+
+class TargetChoice(Struct, frozen=True):
+    """A line of a list of all targets. `words` are what finds it."""
+
+    target: str
+    name: str
+    words: str
+    is_picked: bool
+    is_unprobed: bool
+
+
+def list_choices(self: TargetPicker) -> list[TargetChoice]:
+    """The targets that are picked, then the others by name."""
+    picked, by_name = self.picked, sorted(self.probed, key=lambda id: self.probed[id].casefold())
+    names = {id: self.probed.get(id, id) for id in (*picked, *self._present, *by_name)}
+    words = {id: " ".join(sorted(spellings(f"{name} {id}"))) for id, name in names.items()}
+    return [
+        TargetChoice(id, name, words[id], id in picked, not self.is_away and id not in self.probed)
+        for id, name in names.items()
+    ]

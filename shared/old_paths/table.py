@@ -800,6 +800,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "services.console.portal.pages.lists": {"services.console.deprecated": "ask_billing read_page"},
     "services.console.screens.customers.customer": {"services.console.deprecated": "Row"},
+    "services.console.screens.customers.target_picker": {"services.console.deprecated": "TargetChoice"},
     "services.console.screens.system": {
         "services.console.deprecated": "Limit Problem Service certificate_tasks",
         "services.console.screens.system.system": "Agents find_service show show_mailbox",
@@ -1187,5 +1188,8 @@ METHODS: dict[str, dict[str, str]] = {
         "SubscriptionView.quarter_terms": "services.sla.deprecated:quarter_terms"
     },
     "shared.requests.status.budgets": {"BudgetPage.select": "services.status.deprecated:budget_page_select"},
+    "services.console.screens.customers.target_picker": {
+        "TargetPicker.list_choices": "services.console.deprecated:list_choices"
+    },
 }
 """Methods that have become functions, by the module that has their class now."""

@@ -154,6 +154,12 @@ def follow_main_action(page: Page, name: str) -> None:
     page.set_viewport_size(size)
 
 
+def pick(page: Page, label: str, name: str) -> None:
+    """Chooses `name` in the `ui.picker` with this label."""
+    page.get_by_role("combobox", name=label).fill(name)
+    page.locator(".picker").get_by_role("option", name=name).first.click()
+
+
 def find_accessibility_problems(page: Page) -> list[tuple[str, list[str]]]:
     """What axe finds on the page: the rule, and some of the elements."""
     return find_violations(page, {"type": "tag", "values": _ACCESSIBILITY_RULES})

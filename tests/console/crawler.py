@@ -39,7 +39,7 @@ class Page(HTMLParser):
 
     def handle_starttag(self, tag, attributes):
         values = dict(attributes)
-        self.links += [values[name] for name in ("href", "src", "hx-get") if values.get(name)]
+        self.links += [values[name] for name in ("href", "src", "hx-get", "data-picker") if values.get(name)]
         self.texts += [values[name] for name in ("title", "aria-label", "placeholder") if values.get(name)]
         if tag == "form":
             self._form = values.get("action") if values.get("method") != "post" else None

@@ -16,9 +16,16 @@ from garant.terms import BUILT_IN
 from services.billing.api import build_api as build_billing_api
 from shared.calendar import local_date
 from shared.clock import wall_clock
+from shared.user_input.words import matches
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
-from tests.console.conftest import StartConsole, find_accessibility_problems, follow_main_action, signed_in
+from tests.console.conftest import (
+    StartConsole,
+    find_accessibility_problems,
+    follow_main_action,
+    pick,
+    signed_in,
+)
 from tests.console.console import OWN, form_token
 from tests.databases import SetClock
 from tests.support.helper import FRIDAY
@@ -294,9 +301,9 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     page.locator("#field-targets").fill("Demo aplication")
     send(page)
     expect(page.locator("#field-price-error")).to_contain_text("1000 or 1.00")
-    expect(page.locator("#field-targets-error")).to_contain_text("Demo application (demo-app)")
+    expect(page.locator("#field-targets-error")).to_contain_text("Select it from the list")
     expect(page.get_by_label("anyway")).to_have_count(0)
-    expect(page.locator(".offered label:visible")).to_have_text("Demo application demo-app")
+    expect(page.locator(".picker [role=option]")).to_have_text("Demo application")
 
     page.locator("#field-price").fill("CHF 1000")
     page.locator("#field-targets").fill("next-year")
@@ -310,7 +317,7 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     assert BILLING.get(f"/subscriptions/{id}")["targets"] == ["last-year"]
 
     page.goto(f"/customers/subscriptions/{id}/change")
-    expect(page.get_by_label("last-year Not monitored")).to_be_checked()
+    expect(page.get_by_role("button", name="last-year Not monitored")).to_be_visible()
     page.locator("#field-price").fill("10000")
     send(page)
     expect(page.locator("#field-price-error")).to_contain_text("from CHF 1,000.00 to CHF 10,000.00")
@@ -409,8 +416,12 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         {"target": f"t-{n}", "name": f"Bäckerei {n}", "source": "file", "promised_percent": None}
         for n in range(1_000)
     ]
-    status, clock, listed = FastAPI(), SetClock(FRIDAY), list[object]()
-    status.get("/targets")(lambda: listed or Response(status_code=503))
+    status, clock, listed = FastAPI(), SetClock(FRIDAY), list[dict]()
+
+    @status.get("/targets")
+    def list_targets(q: str = ""):
+        return [one for one in listed if matches(q, one["name"])] if listed else Response(status_code=503)
+
     with (
         billing_database("sqlite", tmp_path) as engine,
         serve_api(build_billing_api(engine, RULES, TOKEN, clock, list, list), "billing"),
@@ -422,27 +433,32 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         id, keys = start_subscription(), page.keyboard
         listed += targets
         page.goto(f"/customers/subscriptions/{id}/change")
-        expect(page.locator(".offered label:visible")).to_have_count(6)
+        assert "Bäckerei" not in page.content()
         page.locator("#field-targets").fill("backerei 734")
         keys.press("Enter")
+        expect(page.locator(".chip")).to_have_count(1)
         keys.type("baeckerei 99")
-        for key in ("ArrowDown", "ArrowDown", "Enter"):  # t-199, t-299
+        expect(page.locator(".picker [role=option]").first).to_have_text("Bäckerei 99")
+        for key in ("ArrowDown", "ArrowDown"):
             keys.press(key)
-        page.locator("[value=t-0]").check()
-        picked = ["t-734", "t-299", "t-0"]
+        assert find_accessibility_problems(page) == []
+        keys.press("Enter")
+        pick(page, "Targets", "Bäckerei 0")
+        picked = ["t-734", "t-990", "t-0"]
         expect(page.locator("[name=picked]")).to_have_value(" ".join(picked))
         assert page.evaluate("document.documentElement.scrollWidth") <= 360
 
         listed.clear()
         page.get_by_label("Apply these first targets").uncheck()
         page.locator("#field-price").fill("1300")
+        page.locator("#field-targets").fill("Bäckerei 5")
         send(page)
-        expect(page.locator("#field-targets-error")).to_contain_text("status service is unreachable")
-        expect(page.locator(".offered :checked")).to_have_count(3)
+        expect(page.locator("#field-targets-error")).to_contain_text("is unreachable")
+        expect(page.locator(".chip")).to_have_count(3)
         listed += targets
         send(page)
         changed = BILLING.get("/subscription-events", account=id)[-1]["event"]
-        assert (changed["price"], changed["targets"]) == ("1300.00", picked)
+        assert (changed["price"], changed["targets"]) == ("1300.00", [*picked, "t-5"])
 
 
 def unavailable(api: FastAPI) -> FastAPI:

@@ -45,10 +45,11 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
 
     confirm = olga.get_by_role("button", name="Exclude downtime")
     olga.get_by_label("Only for some customers").check()
-    olga.get_by_label("brewers").check()
+    olga.locator("#field-subscriptions").click()
+    olga.get_by_role("option", name="brewers").click()
     confirm.click()
     expect(olga.get_by_text("changed since the last preview")).to_be_visible()
-    expect(olga.get_by_text("Only the customers of brewers")).to_be_visible()
+    expect(olga.get_by_text("Only brewers")).to_be_visible()
     expect(olga.locator("#credit-preview")).not_to_contain_text("vintners")
     assert find_accessibility_problems(olga) == []
     confirm.click()
@@ -63,10 +64,9 @@ def test_an_exclusion_is_previewed_stated_and_withdrawn(olga: Page) -> None:
 
     olga.goto(f"/targets/cellar/exclude?start={times['starts_at']}&cause=Fire&subscription=vintners")
     expect(olga.get_by_label("Cause", exact=True)).to_have_value("Fire")
-    expect(olga.get_by_label("vintners")).to_be_checked()
-    olga.get_by_label("vintners").uncheck()
+    olga.get_by_role("button", name="vintners Remove").click()
     olga.get_by_role("button", name="Preview credits").click()
-    expect(olga.get_by_text("Choose at least one subscription")).to_be_visible()
+    expect(olga.get_by_text("Choose at least one customer")).to_be_visible()
 
 
 def test_each_clause_is_offered_once_in_the_vendors_language() -> None:

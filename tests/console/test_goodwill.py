@@ -64,12 +64,13 @@ def test_a_link_fills_the_form_in_for_all_who_used_a_target(
         expect(page.get_by_label("At this time")).not_to_have_value("")
         page.get_by_role("button", name="Preview").click()
         expect(page.locator("#goodwill-preview")).to_contain_text(account)
-        page.get_by_label("Subscriptions").fill("nobody")
+        page.locator("#field-subscriptions").fill(account)
         page.get_by_role("button", name="Preview").click()
-        expect(page.get_by_text("either subscriptions or a target")).to_be_visible()
-        page.get_by_label("Or all that used").fill("")
+        expect(page.get_by_text("either customers or a target")).to_be_visible()
+        page.locator(".pair .chip").click()
+        page.locator("#field-subscriptions").fill("nobody")
         page.get_by_role("button", name="Preview").click()
-        expect(page.get_by_text("no subscription nobody")).to_be_visible()
+        expect(page.get_by_text("Nothing matches ‘nobody’")).to_be_visible()
 
 
 def test_the_commands_give_explain_and_take_back(account: str) -> None:

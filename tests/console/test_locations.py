@@ -119,7 +119,7 @@ def test_a_misspelt_name_is_seen_and_its_late_outage_leads_to_a_correction(ida: 
     expect(ida.get_by_role("region", name="Untested targets")).to_contain_text("Depot")
     ida.get_by_label("Existing target for Deopt").fill("nothing")
     ida.get_by_role("button", name="Assign").click()
-    expect(ida.get_by_text("Select one of the targets")).to_be_visible()
+    expect(ida.get_by_text("Nothing matches ‘nothing’")).to_be_visible()
     ida.get_by_label("Existing target for Deopt").fill("depot")
     ida.get_by_role("button", name="Assign").click()
     expect(ida.get_by_role("region", name="Suggested corrections")).to_contain_text("Depot")

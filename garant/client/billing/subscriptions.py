@@ -92,6 +92,17 @@ class SubscriptionSummary(Answer):
     ends_on: date | None
 
 
+class SubscriptionName(Answer):
+    """What people know a subscription by."""
+
+    subscription: str
+    customer: str = Field(description="The customer's name, or its account if it has none")
+    has_siblings: bool = Field(description="Whether the customer has other subscriptions")
+    product: str
+    plan: str | None
+    ends_on: date | None
+
+
 class LapsingCredit(Answer):
     credit: str
     cause: str
@@ -229,6 +240,7 @@ class RegionResponse(Answer):
 GET_REGION = Endpoint("GET", "/region", RegionResponse)
 LIST_SUBSCRIPTIONS = Endpoint("GET", "/subscriptions", list[SubscriptionResponse])
 LIST_SUMMARIES = Endpoint("GET", "/subscription-summaries", list[SubscriptionSummary])
+LIST_SUBSCRIPTION_NAMES = Endpoint("GET", "/subscription-names", list[SubscriptionName])
 GET_SUBSCRIPTION = Endpoint("GET", "/subscriptions/{subscription}", SubscriptionResponse)
 START_SUBSCRIPTION = Endpoint("POST", "/subscriptions", SubscriptionResponse)
 CHANGE_SUBSCRIPTION = Endpoint("POST", "/subscriptions/{subscription}/changes", SubscriptionResponse)

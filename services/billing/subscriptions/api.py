@@ -18,6 +18,7 @@ from garant.client.billing.subscriptions import (
     PromiseResponse,
     RegionResponse,
     SubscriptionEventResponse,
+    SubscriptionName,
     SubscriptionResponse,
     SubscriptionSummary,
     TakenIdsResponse,
@@ -34,6 +35,7 @@ from services.billing.subscriptions.describe import (
     describe_subscription,
     summarize_subscription,
 )
+from services.billing.subscriptions.names import find_names
 from services.billing.subscriptions.plans import PlanMissing, check_plan, find_promise_delays, list_plans
 from services.billing.subscriptions.products import read_product, read_products, store_products
 from services.billing.subscriptions.region import check_terms_come_first, read_region
@@ -61,7 +63,7 @@ from shared.requests.billing.subscriptions import (
     SubscriptionEventQuery,
     SubscriptionQuery,
 )
-from shared.web.api import AnyId, IdempotencyKey
+from shared.web.api import AnyId, IdempotencyKey, Text
 from shared.web.paging import PAGED, CutPage
 
 Rows = Sequence[Row[Any]]
@@ -217,6 +219,14 @@ def subscription_routes(
                 return Response(f"[{','.join(one.listed for one in kept)}]", media_type="application/json")
             ids = connection.scalars(select(c.subscription).where(c.account.in_(account))).all()
             return [summarize_subscription(one, day) for one in read_subscriptions(connection, ids).values()]
+
+    @routes.get("/subscription-names")
+    def names(
+        search: Text = "", subscription: Annotated[list[AnyId] | None, Query(max_length=100)] = None
+    ) -> list[SubscriptionName]:
+        """Names some subscriptions, or the best 100 with `search` in their customer, product or id."""
+        with read_transaction(engine) as connection:
+            return find_names(connection, search, subscription or [], today())
 
     @routes.get("/plans")
     def plans() -> list[PlanResponse]:

@@ -40,17 +40,17 @@ def show(request: StaffRequest, after: str = "") -> Response:
     """A page of changes, the newest first."""
     filters = {name: value for name, value in request.request.query_params.items() if name != "after"}
     form = request.form = Form(filters, request.locale)
-    account, author = (form.line(name, 200, required=False) for name in ("customer", "by"))
+    account = request.pickers["customers"].read_one("customer", required=False, unknown="accept")
+    author = form.line("by", 200, required=False)
     first, last = (form.read(name, read_date, required=False) for name in ("from", "to"))
     if first and last and last < first:
         form.refuse("to", "before_first_day")
     changes, following = list[Activity](), None
     if not form.errors:
-        found = request.start(lambda: request.customers.find_account(account))() if account else None
         namesakes = [id for id, name in request.colleagues.items() if name.casefold() == author.casefold()]
         if len(namesakes) == 1 and author not in request.colleagues:
             author = namesakes[0]
-        query = {"account": found or account or None, "author": author or None, "after": after}
+        query = {"account": account, "author": author or None, "after": after}
         changes, following, missing = read_activity(_PAGE, **query, **between_days(first, last, request.zone))
         request.away += [one for one in missing if one not in request.away]
     request.customers.read_names(one.account for one in changes if one.account)

@@ -36,6 +36,7 @@ from services.console.people import Person
 from services.console.settings import ConsoleSettings
 from services.console.staff.conditions import PageConditions
 from services.console.staff.menu import MenuEntry, read_menu
+from services.console.staff.picker import CustomerNames, Picker, SubscriptionNames, TargetOptions
 from services.console.staff.task import call_if_offered
 from shared.clock import Clock
 from shared.profile.reader import KnownProfile
@@ -139,6 +140,16 @@ class RequestContext(PageContext):
     def customers(self) -> Customers:
         """The names of customers. Templates have `customer_name(account)` and `ui.customer(account)`."""
         return Customers(self.billing, self.support, self.locale.text("without_customer"))
+
+    @cached_property
+    def pickers(self) -> dict[str, Picker]:
+        """What reads, finds and names each kind of thing that `ui.picker` offers."""
+        return {
+            "customers": CustomerNames(self, self.customers),
+            "subscriptions": SubscriptionNames(self, self.billing),
+            "targets": TargetOptions(self, self.status, ("console", "file")),
+            "console-targets": TargetOptions(self, self.status, ("console",)),
+        }
 
     @property
     def is_signed_in(self) -> bool:

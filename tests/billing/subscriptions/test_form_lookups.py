@@ -40,3 +40,20 @@ def test_the_country_decides_the_vat(billing: Billing, http: TestClient, tmp_pat
 def test_a_stored_seller_has_vat_too(http: TestClient) -> None:
     http.put("/seller", json=yaml.safe_load(SELLER)).raise_for_status()
     assert http.get("/vat?country=CH").json() == {"percent": "8.1"}
+
+
+@ON_BOTH
+def test_subscriptions_are_found_and_named_by_their_customers(http: TestClient) -> None:
+    for id, account in (("S-1", "long"), ("S-2", "long"), ("S-3", "short"), ("S-4", "nameless")):
+        start(http, id, account=account)
+    http.put("/customers/long", json={"name": "Müller & Söhne"})
+    http.put("/customers/short", json={"name": "Müller"})
+    http.put("/subscriptions/S-2/product", json={"product": "Shop"})
+
+    def find(query: str) -> list[tuple[str, str, bool]]:
+        rows = http.get(f"/subscription-names?{query}").json()
+        return [(row["subscription"], row["customer"], row["has_siblings"]) for row in rows]
+
+    assert find("search=mueller")[:2] == [("S-3", "Müller", False), ("S-1", "Müller & Söhne", True)]
+    assert find("search=shop+muller") == [("S-2", "Müller & Söhne", True)]
+    assert find("subscription=S-4&subscription=S-9") == [("S-4", "nameless", False)]

@@ -14,7 +14,6 @@ from services.console.pages.forms import local_moment
 from services.console.pages.renderer import read_locale
 from services.console.people import Role
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
-from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 
 
@@ -23,6 +22,8 @@ def show(request: StaffRequest) -> Response:
     asked = dict(request.request.query_params)
     with suppress(ValueError):
         asked["at"] = local_moment(parse_instant(asked.get("at", "")), request.zone)
+    for name in ("subscriptions", "target"):
+        asked[f"{name}_picked"] = asked.pop(name, "").replace(",", " ")
     request.form.values = {name: value for name, value in asked.items() if name != "key"}
     return _render(request, preview=None)
 
@@ -52,8 +53,9 @@ def decide(request: StaffRequest) -> Response:
 
 def _read_gift(request: RequestContext) -> dict[str, Any]:
     form = request.form
-    ids, target = form.ids("subscriptions"), form.line("target", required=False) or None
-    if bool(ids) == bool(target):
+    ids = request.pickers["subscriptions"].read("subscriptions")
+    target = request.pickers["targets"].read_one("target", required=False, unknown="accept")
+    if bool(ids) == bool(target) and not form.errors:
         form.refuse("subscriptions", "goodwill_either")
     at = form.moment("at", request.zone, required=False)
     if form.values.get("amount", "").rstrip().endswith("%"):
@@ -71,4 +73,4 @@ def _read_gift(request: RequestContext) -> dict[str, Any]:
 
 def _render(request: RequestContext, **values: Any) -> Response:
     request.locale = read_locale(request.locale.language, "credits", "goodwill")
-    return request.render("goodwill/form.html", target_names=TargetPicker(request).probed, **values)
+    return request.render("goodwill/form.html", **values)

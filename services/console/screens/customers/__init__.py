@@ -11,6 +11,7 @@ from services.console.screens.customers import (
     statements,
     stripe_sync,
     subscriptions,
+    target_picker,
     usage,
 )
 from services.console.screens.customers.screen import SCREEN
@@ -27,5 +28,6 @@ __all__ = [
     "statements",
     "stripe_sync",
     "subscriptions",
+    "target_picker",
     "usage",
 ]

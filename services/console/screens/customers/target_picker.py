@@ -1,34 +1,29 @@
-"""The field in which a subscription gets its targets. A target that nobody probes leaves it unmeasured, so
-they are picked from a list; what is typed instead must name one, or be confirmed."""
+"""The targets of a subscription or a location in a form, and the search behind every `ui.picker`."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec import Struct
+from fastapi import HTTPException
+from fastapi.responses import Response
 
-from garant.client.status.targets import LIST_TARGETS
-from services.console.pages.forms import is_id
-from services.console.staff.request import RequestContext
-from shared.targets.names import TargetNames
-from shared.user_input.words import spellings
+from services.console.screens.customers.screen import SCREEN
+from services.console.staff.picker import TargetOptions, Unknown
+from services.console.staff.request import RequestContext, StaffRequest
 
 
-class TargetChoice(Struct, frozen=True):
-    """A line of the list. `words` are what finds it."""
-
-    target: str
-    name: str
-    words: str
-    is_picked: bool
-    is_unprobed: bool
+@SCREEN.get("/names/{kind}")
+def list_options(request: StaffRequest, kind: str, q: str = "", first: str = "") -> Response:
+    """What a picker offers for the text `q`. Until something is typed, it offers the ids in `first`."""
+    if (picker := request.pickers.get(kind)) is None:
+        raise HTTPException(404)
+    names = picker.read_names(first.split()) if first and not q else picker.search(q)
+    return request.render("layout/options.html", found=picker.list_options(names), is_away=picker.is_away)
 
 
 class TargetPicker:
-    """`present` are the targets that the subscription has: they may stay, whether they are probed or not.
-    Only targets that are configured in one of the `sources` are offered.
-
-    The browser keeps the ticked ids in the one field `picked`, as a form may have only 1,000 fields."""
+    """The field `targets`. `present` are the targets that are picked at first: they may stay, whether they
+    are probed or not. Only targets that are configured in one of the `sources` are offered."""
 
     def __init__(
         self,
@@ -37,57 +32,19 @@ class TargetPicker:
         sources: Sequence[str] = ("console", "file"),
     ) -> None:
         self._form, self._present = request.form, list(present)
-        rows = request.start(lambda: request.status.read_all(LIST_TARGETS))()
-        self.is_away = rows is None
-        self.offered = [one for one in rows or () if one.source in sources]
+        self._options = TargetOptions(request, request.status, sources)
+        request.pickers["targets" if "file" in sources else "console-targets"] = self._options
+        self.offered, self.is_away = self._options.offered, self._options.is_away
         self.probed = {one.target: one.name for one in self.offered}
-        self._nearest: str | None = None
 
     @property
     def picked(self) -> list[str]:
-        """The ids that are ticked."""
+        """The ids that are picked."""
         values = self._form.values
         return list(dict.fromkeys(values.get("picked", "").split())) if values else self._present
 
-    def list_choices(self) -> list[TargetChoice]:
-        """Those that are ticked, then the others by name."""
-        picked = dict.fromkeys(self.picked)
-        by_name = sorted(self.probed, key=lambda id: self.probed[id].casefold())
-        names = {id: self.probed.get(id, id) for id in (*picked, *self._present, *by_name)}
-        slips = {self._nearest: self._form.values.get("targets", "")}  # so that it is offered
-        return [
-            TargetChoice(
-                target=id,
-                name=name,
-                words=" ".join(sorted(spellings(f"{name} {id} {slips.get(id, '')}"))),
-                is_picked=id in picked,
-                is_unprobed=not self.is_away and id not in self.probed,
-            )
-            for id, name in names.items()
-        ]
-
-    def read(self) -> list[str]:
-        """The ids that were ticked or typed; in their present order where they are the present ones."""
-        known = TargetNames({id: id for id in self._present} | self.probed)
-        typed = known.split(self._form.text("targets", 100_000, required=False))
-        ids = list(dict.fromkeys([*self.picked, *(known.find(one) or one for one in typed)]))
-        if unknown := [one for one in ids if one not in known.names]:
-            self._question(unknown, known)
+    def read(self, unknown: Unknown = "ask") -> list[str]:
+        """The ids that were picked or typed; in their present order where they are the present ones."""
+        self._options.allow(self._present)
+        ids = self._options.read("targets", unknown=unknown)
         return self._present if set(ids) == set(self._present) else ids
-
-    def _question(self, unknown: list[str], known: TargetNames) -> None:
-        form = self._form
-        ambiguous = next((one for one in unknown if known.candidates(one)), None)
-        if ambiguous is not None:
-            form.refuse("targets", "target_ambiguous", typed=ambiguous)
-            return
-        impossible = [one for one in unknown if not is_id(one)]
-        values = {"typed": ", ".join(impossible or unknown)[:200]}
-        message = "targets_unchecked" if self.is_away else "target_unknown"
-        if not self.is_away and (close := known.nearest((impossible or unknown)[0])):
-            self._nearest = close
-            message, values = "target_nearest", {**values, "name": known.names[close], "target": close}
-        if impossible:
-            form.refuse("targets", message, **values)
-        else:
-            form.ask("targets", ", ".join(unknown), message, **values)

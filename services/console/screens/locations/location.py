@@ -66,8 +66,8 @@ def assign_name(request: StaffRequest, location: str) -> Response:
         with form.sending():
             body = {"name": form.line("name", 200), "locations": [location]}
             target = known.find(name) or request.status.call(ADD_TARGET, body=body).target
-    elif then != "undo" and not (target := known.find(form.line("target", required=False))):
-        form.refuse("target", "choose_target")
+    elif then != "undo":
+        target = request.pickers["console-targets"].read_one("target")
     return _save(request, location, {"names": {name: target}}) or show(request, location)
 
 

@@ -35,7 +35,7 @@ def read_settings(request: RequestContext, picker: TargetPicker, *, is_monitor: 
         form.refuse("targets", "targets_away")
     # An agent needs a check to run.
     every = [one.target for one in picker.offered if is_monitor or one.checks]
-    settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read()}
+    settings: dict[str, Any] = {"targets": every if "all" in form.values else picker.read("refuse")}
     if is_monitor:
         minutes = form.number("silent_after_minutes", 1, 10_080) if "sign_of_life" in form.values else 0
         settings |= {"trusted": "trusted" in form.values, "silent_after_minutes": minutes}

@@ -37,7 +37,9 @@ def exclude(request: StaffRequest, target: str) -> Response:
     clause = form.text("clause", required=False)
     cause = form.line("cause", required=not clause)
     ticked = [name.removeprefix("for:") for name in form.values if name.startswith("for:")]
-    only = ticked + form.ids("subscriptions") if form.values.get("only_some") else None
+    picked = " ".join([*ticked, form.values.get("subscriptions_picked", "")])  # earlier forms had boxes
+    form.values = {**form.values, "subscriptions_picked": picked}
+    only = request.pickers["subscriptions"].read("subscriptions") if form.values.get("only_some") else None
     if only == []:
         form.refuse("subscriptions", "choose_customers")
     if start and end and not start < end <= request.now:
@@ -81,7 +83,7 @@ def _render(
 ) -> Response:
     clauses = (one for version in request.status.call(LIST_TERMS) for one in version.terms.get("clauses", ()))
     titles = sorted({Texts(**one["title"]).pick(request.profile.language) for one in clauses})
-    dependents = read_dependents(request, [target], limit=500).get(target)
-    accounts = {one.subscription: one.account for one in dependents.subscriptions} if dependents else {}
-    values |= {"clauses": [(one, one) for one in titles], "accounts": dict.fromkeys(chosen, "") | accounts}
+    dependents = read_dependents(request, [target]).get(target)
+    ids = [one.subscription for one in dependents.subscriptions] if dependents else []
+    values |= {"clauses": [(one, one) for one in titles], "dependents": ids}
     return render_interval(request, "exclude.html", target, *times, chosen=chosen, **values)

@@ -1,0 +1,38 @@
+"""Finds and names subscriptions as people know them: by their customers."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from sqlalchemy import Connection, exists, func, select
+
+from garant.client.billing.subscriptions import SubscriptionName
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import customers, product_names, subscriptions
+from shared.database.text_search import contains_text
+
+
+def find_names(connection: Connection, search: str, ids: list[str], today: date) -> list[SubscriptionName]:
+    """Up to 100 subscriptions, among `ids` if there are any, that have every word of `search`. The one with
+    that id comes first, then short names, so that the limit does not cut off an exact match."""
+    c, other = subscriptions.c, subscriptions.alias().c
+    name = func.coalesce(customers.c.name, c.account).label("customer")
+    product = func.coalesce(product_names.c.product, "").label("product")
+    siblings = exists().where(other.account == c.account, other.subscription != c.subscription)
+    text = name + " " + product + " " + c.account + " " + c.subscription
+    query = (
+        select(c.subscription, name, product, siblings.label("has_siblings"))
+        .outerjoin(customers, customers.c.account == c.account)
+        .outerjoin(product_names, product_names.c.subscription == c.subscription)
+        .where(*(contains_text(word, text) for word in search.split()[:20]))
+        .order_by(c.subscription != search, func.length(name) if search else name, c.subscription)
+    )
+    rows = connection.execute((query.where(c.subscription.in_(ids)) if ids else query).limit(100)).all()
+    found = read_subscriptions(connection, [row.subscription for row in rows])
+    return [
+        SubscriptionName(
+            **row._asdict(), plan=one.plan_on(max(today, one.started.starts_on)), ends_on=one.ends_on
+        )
+        for row in rows
+        if (one := found.get(row.subscription))
+    ]

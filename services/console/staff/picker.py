@@ -1,0 +1,244 @@
+"""The server's half of `ui.picker`, the field in which staff choose customers, subscriptions or targets by
+name. The browser keeps the chosen ids in one hidden field, as a form may have only 1,000 fields."""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from functools import cached_property
+from typing import Any, Literal
+
+from msgspec import Struct
+
+from garant.client import ServiceClient
+from garant.client.billing.subscriptions import LIST_SUBSCRIPTION_NAMES
+from garant.client.status.targets import LIST_TARGETS, TargetResponse
+from services.console.lookups.customers import Customers
+from services.console.pages.context import PageContext
+from services.console.pages.forms import is_id
+from shared.targets.names import TargetNames
+from shared.user_input.words import fold_text, matches, spellings
+from shared.web.refusals import ignore_refusal
+
+Unknown = Literal["refuse", "ask", "accept"]
+"""What becomes of a typed id that names nothing. "accept" still asks where something resembles it."""
+
+
+class Option(Struct, frozen=True):
+    """Something to choose, or that was chosen. It `shows_id` where another in its list has the same name."""
+
+    id: str
+    name: str
+    shows_id: bool
+    is_unprobed: bool
+
+
+class Picker(ABC):
+    """Finds and names one kind of thing for a request. Handlers have them as `request.pickers[kind]`."""
+
+    unknown_text = "pick_unknown"
+    has_people = False
+    """Whether the search also looks at people, whom the name does not show."""
+
+    def __init__(self, request: PageContext) -> None:
+        self._request, self.is_away = request, False
+        self._names: dict[str, str] = {}
+        self.candidates: dict[str, list[Option]] = {}
+        """For each field that `read` has refused, what may have been meant."""
+
+    @abstractmethod
+    def _search(self, text: str) -> dict[str, str] | None:
+        """The names, by id, of the best matches; None where the service is away."""
+
+    @abstractmethod
+    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
+        """The names by id; an id stands for a name that is not known."""
+
+    def search(self, text: str) -> dict[str, str]:
+        """The names, by id, of what `text` finds. Short names come first, since no more typing finds them."""
+        found = self._search("".join(filter(str.isprintable, " ".join(text.split())))[:100])
+        self.is_away |= found is None
+        ranked = sorted((found or {}).items(), key=lambda one: (len(one[1]) if text else 0, one[1].lower()))
+        return dict(ranked)
+
+    def list_options(self, names: dict[str, str]) -> list[Option]:
+        """`names` as a list shows them."""
+        counts = Counter(map(fold_text, names.values()))
+        return [
+            Option(id, name, id != name and counts[fold_text(name)] > 1, self._is_unprobed(id))
+            for id, name in names.items()
+        ]
+
+    @staticmethod
+    def hidden_field(name: str) -> str:
+        """The field with the ids that were picked in the field `name`. The first release had only targets."""
+        return "picked" if name == "targets" else f"{name}_picked"
+
+    def read_one(self, name: str, *, required: bool = True, unknown: Unknown = "refuse") -> str | None:
+        """The id that was picked in the field `name`, unless something else was typed there."""
+        ids = self.read(name, required=required, unknown=unknown, several=False)
+        return ids[0] if ids and name not in self._request.form.errors else None
+
+    def read(
+        self, name: str, *, required: bool = False, unknown: Unknown = "refuse", several: bool = True
+    ) -> list[str]:
+        """The ids that were picked or typed in the field `name`. When the form is shown again, what was
+        understood is picked, and only the rest is still text."""
+        form, hidden = self._request.form, self.hidden_field(name)
+        text = form.text(name, 100_000, required=False)
+        picked, left = form.values.get(hidden, "").split() if several or not text else [], list[str]()
+        parts = (self._split(text) if several else [text]) if text else []
+        for typed in parts:
+            if len(found := self._find(typed)) == 1:
+                picked += found
+            else:
+                left.append(typed)
+        rest = text if left == parts else ", ".join(left)
+        form.values = {**form.values, hidden: " ".join(dict.fromkeys(picked)), name: rest}
+        if left:
+            self._question(name, left, unknown)
+        elif required and not picked:
+            form.refuse(name, "form_required")
+        return list(dict.fromkeys(picked + left))
+
+    def _split(self, text: str) -> list[str]:
+        if self._find(text):  # a name may have a comma
+            return [text]
+        return [part.strip() for part in re.split("[,;\n]", text) if part.strip()]
+
+    def _find(self, typed: str) -> list[str]:
+        """The ids of all that `typed` names. It may leave out words of the only match, but may not cut one:
+        "Client 1" is not "Client 10"."""
+        if typed in self._names or typed in (found := self.search(typed)):
+            return [typed]
+        keys = spellings(typed)
+        if len(found) == 1:
+            ((id, name),) = found.items()
+            has_words = any(f" {key} " in f" {one} " for key in keys for one in spellings(name))
+            if has_words or (self.has_people and not matches(typed, f"{name} {id}")):
+                return [id]
+        return [
+            id
+            for id, name in found.items()
+            if any(keys & spellings(one) for one in (id, name, name.partition(" · ")[0]))
+        ]
+
+    def _suggest(self, typed: str) -> dict[str, str]:
+        return self.search(typed)
+
+    def _is_unprobed(self, _id: str) -> bool:
+        return False
+
+    def _question(self, name: str, left: list[str], unknown: Unknown) -> None:
+        form = self._request.form
+        unusable = [one for one in left if not is_id(one) or self._find(one)]
+        first = (unusable or left)[0]
+        offered = self.list_options(self._suggest(first))
+        message = "pick_away" if self.is_away else self.unknown_text
+        if offered and (unusable or unknown == "refuse"):
+            form.refuse(name, "pick_which", typed=first[:200])
+        elif unusable or (unknown == "refuse" and not self.is_away):
+            form.refuse(name, message, typed=", ".join(unusable or left)[:200])
+        elif unknown != "accept" or offered:
+            form.ask(name, ", ".join(left), message, typed=", ".join(left)[:200])
+        self.candidates[name] = offered if name in form.errors else []
+
+
+class CustomerNames(Picker):
+    """Customers, found by company, account, subscription or person."""
+
+    has_people = True
+
+    def __init__(self, request: PageContext, customers: Customers) -> None:
+        super().__init__(request)
+        self._customers = customers
+
+    def _search(self, text: str) -> dict[str, str] | None:
+        return self._request.unless_away(lambda: self._customers.find_all(text))
+
+    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
+        self._customers.read_names(ids)
+        return {id: self._customers.name(id) for id in ids}
+
+
+class SubscriptionNames(Picker):
+    """Subscriptions, named by their customer, and by product or plan where the customer has several."""
+
+    def __init__(self, request: PageContext, billing: ServiceClient) -> None:
+        super().__init__(request)
+        self._billing = billing
+
+    def _search(self, text: str) -> dict[str, str] | None:
+        return self._call(search=text.partition(" · ")[0])
+
+    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
+        unread = [id for id in ids if id not in self._names and is_id(id)]
+        for start in range(0, len(unread), 100):  # they are in the address, whose length is limited
+            self._call(subscription=unread[start : start + 100])
+        return {id: self._names.get(id, id) for id in ids}
+
+    def _split(self, text: str) -> list[str]:
+        ids = self.read_names(text.replace(",", " ").split())
+        return list(ids) if self.is_away or ids.keys() <= self._names.keys() else super()._split(text)
+
+    def _call(self, **query: Any) -> dict[str, str] | None:
+        request, rows, found = self._request, None, {}
+        with ignore_refusal(404):  # an older billing has no such route
+            rows = request.unless_away(lambda: self._billing.call(LIST_SUBSCRIPTION_NAMES, **query))
+        self.is_away |= rows is None
+        for one in rows or ():
+            which = (one.product or one.plan or one.subscription) if one.has_siblings else ""
+            ended = request.locale.text("pick_ended") if one.ends_on and one.ends_on <= request.today else ""
+            found[one.subscription] = " · ".join(filter(None, (one.customer, which, ended)))
+        self._names |= found
+        return found
+
+
+class TargetOptions(Picker):
+    """Targets that are configured in one of the `sources`. Only a whole name or id names one, because a part
+    may be the id of a target that does not exist yet."""
+
+    def __init__(self, request: PageContext, status: ServiceClient, sources: Iterable[str]) -> None:
+        super().__init__(request)
+        self._status, self._sources = status, set(sources)
+        self.unknown_text = "target_unknown" if "file" in self._sources else "pick_unknown"
+
+    @cached_property
+    def offered(self) -> list[TargetResponse]:
+        """All of them; none where the status service is away."""
+        rows = self._request.unless_away(lambda: self._status.read_all(LIST_TARGETS))
+        self.is_away |= rows is None
+        self._names |= {one.target: one.name for one in rows or () if one.source in self._sources}
+        return [one for one in rows or () if one.source in self._sources]
+
+    @cached_property
+    def _known(self) -> TargetNames:
+        return TargetNames({one.target: one.name for one in self.offered})
+
+    def allow(self, ids: Iterable[str]) -> None:
+        """Lets these ids be typed without a question, whether they are configured or not."""
+        self._known = TargetNames({id: id for id in ids} | dict(self._known.names))
+
+    def _search(self, text: str) -> dict[str, str] | None:
+        rows = self._request.unless_away(lambda: self._status.call(LIST_TARGETS, q=text, limit=200))
+        found = {one.target: one.name for one in rows or () if one.source in self._sources}
+        self._names |= found
+        return None if rows is None else found
+
+    def read_names(self, ids: Sequence[str]) -> dict[str, str]:
+        return {id: self._known.names.get(id, id) for id in ids}
+
+    def _split(self, text: str) -> list[str]:
+        return self._known.split(text)
+
+    def _find(self, typed: str) -> list[str]:
+        return [typed] if typed in self._known.names else self._known.candidates(typed)
+
+    def _suggest(self, typed: str) -> dict[str, str]:
+        found = self.read_names(self._find(typed)) or self.search(typed)
+        return found or self.read_names([close] if (close := self._known.nearest(typed)) else [])
+
+    def _is_unprobed(self, id: str) -> bool:
+        return id not in self._names and not self.is_away
