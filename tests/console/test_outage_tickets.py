@@ -82,7 +82,7 @@ def test_five_customers_write_during_an_outage_and_are_answered_in_time_with_two
             write_email(sender, subject)
 
         (acknowledgement,) = eventually(lambda: read_texts(COLLEAGUE, ABOUT_THE_OUTAGE[COLLEAGUE]))
-        assert "Nous avons constaté une panne" in acknowledgement
+        assert "Nous savons qu’une panne" in acknowledgement
         assert f"/fr/incidents/{incident}/" in acknowledgement
         assert "Première réponse au plus tard le" in acknowledgement
         eventually(

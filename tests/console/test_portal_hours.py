@@ -151,7 +151,7 @@ def write_warning(folder, **settings):
 
 def test_the_warning_leads_through_the_sign_in_to_its_own_year(services, tmp_path):
     text = write_warning(tmp_path, portal_url="https://my.example")
-    assert f"à quoi ce temps a servi :\n\nhttps://my.example{FIRST_YEAR}\n" in text
+    assert f"dans votre espace client :\n\nhttps://my.example{FIRST_YEAR}\n" in text
 
     portal = new_portal(clock=services.clock)
     form = portal.get(portal.get(FIRST_YEAR).headers["location"])
@@ -163,7 +163,7 @@ def test_the_warning_leads_through_the_sign_in_to_its_own_year(services, tmp_pat
 def test_without_a_portal_the_warning_offers_the_list_by_email(tmp_path):
     text = write_warning(tmp_path)
     assert "/hours/" not in text
-    assert "Pour savoir ce qui a été décompté" in text
+    assert "Pour le détail de ces heures" in text
 
 
 def test_the_list_is_accessible_and_fits_a_phone(services, kafka, browser):

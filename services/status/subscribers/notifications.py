@@ -38,9 +38,12 @@ def change_body(site: Site, group: tuple[Announcement, ...], language: Language)
 
 
 def reworded(body: dict[str, Any], title: Texts, text: Texts) -> dict[str, Any]:
-    """The notification about a post with this title and text; without a title it stays as it is."""
+    """The notification about a post with this title and text; without a title it stays as it is. That about
+    a post-mortem keeps its paragraphs, which are all that an earlier release of support prints."""
     title_now, text_now = (in_every_language(one)[body["language"]] for one in (title, text))
     wording = {"title": _clip(title_now), "paragraphs": _paragraphs(text_now)} if title else {}
+    if title and body["about"].get("is_post_mortem"):
+        wording = {"title": _clip(title_now), "post_mortem": text_now}
     return body | {"about": body["about"] | wording}
 
 

@@ -47,16 +47,16 @@ def find_audience(changes: Sequence[Row[Any]]) -> Post:
 
 
 def read_wording(connection: Connection, post: str) -> tuple[Texts, Texts] | None:
-    """The post's title and text, which are empty if staff wrote none. None if its incident is withdrawn."""
+    """The post's title and text, which are empty if staff wrote none. None if its incident is withdrawn.
+    The update that announces a post-mortem has the post-mortem's text."""
     kind, id, part = post.split("/", 2)
     if kind == "maintenance":
         return next(((row.title, row.text) for row in _read_changes(connection, id) if row.title), ({}, {}))
-    query = select(incidents.c.title, incident_updates.c.text, incidents.c.withdrawn_at).join(
-        incident_updates
-    )
+    query = select(incidents, incident_updates.c.text, incident_updates.c.at).join(incident_updates)
     if (row := connection.execute(query.where(incident_updates.c.id == part)).first()) is None:
         return {}, {}
-    return None if row.withdrawn_at else (row.title, row.text)
+    is_post_mortem = row.post_mortem and row.post_mortem["at"] == row.at
+    return None if row.withdrawn_at else (row.title, row.post_mortem["text"] if is_post_mortem else row.text)
 
 
 def drop_withdrawn(connection: Connection, now: int) -> None:

@@ -121,6 +121,7 @@ def _credit_values(
     def money(amount: int | None) -> str:
         return "" if amount is None else locale.money(format_amount(amount), credit.currency)
 
+    words = locale.translations["credit"]
     before = credit.approved_before if told is None else told.total
     is_reinstated = told and not credit.decline_reason  # a decline also stands when its credit falls to 0
     return {
@@ -133,6 +134,7 @@ def _credit_values(
         "must_be_claimed": credit.must_be_claimed and credit.total != 0,
         "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",
         "outcome": credit.outcome,
+        "documents": locale.listing([words[kind].format(number=number) for kind, number in credit.documents]),
         "offset": money(credit.offset or None),
         "declined": money(credit.declined or None),
         "decline_reason": credit.decline_reason,

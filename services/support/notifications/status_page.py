@@ -148,7 +148,8 @@ def write_status_email(
     values = notification.model_dump(include={"vendor", "product", "zone", "page_url", "unsubscribe_url"})
     values |= _values(about, notification.language, notification.zone)
     values |= {"is_customer": is_customer, "support_address": settings.address}
-    rendered = render_email(purpose, notification.language, values, MAX_TEXT_LENGTH)
+    post_mortem = about.post_mortem if isinstance(about, IncidentUpdate) else ""
+    rendered = render_email(purpose, notification.language, values, MAX_TEXT_LENGTH, post_mortem)
     headers = list(AUTOMATIC_HEADERS)
     if unsubscribe_url:
         headers.append(("List-Unsubscribe", f"<{unsubscribe_url}>"))
@@ -195,7 +196,7 @@ def _values(about: About, language: Language, zone: str) -> dict[str, Any]:
                 "title": about.title,
                 "status": about.status,
                 "is_post_mortem": about.is_post_mortem,
-                "paragraphs": about.paragraphs,
+                "paragraphs": () if about.post_mortem else about.paragraphs,
                 "at": moment(about.at),
                 "components": _all_names(about.components, language),
                 "url": about.url,

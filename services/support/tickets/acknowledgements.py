@@ -16,12 +16,7 @@ from garant.time import HOUR
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.reading.threads import reply_subject
 from services.support.email.writing.render_email import RenderedEmail, render_email
-from services.support.email.writing.translations import (
-    email_locale,
-    format_instant,
-    severity_keywords,
-    severity_names,
-)
+from services.support.email.writing.translations import email_locale, format_instant, severity_names
 from services.support.installation.profile.store import apply_profile
 from services.support.metrics import AcknowledgementResult
 from services.support.settings import SupportSettings
@@ -115,7 +110,7 @@ def render_acknowledgement(
         return render_email("uncovered", to.language, values)
     values |= {
         "severity": (severity_names(to.language) | (own_names or {}))[ticket.severity],
-        "names": severity_keywords(to.language, own_names),
+        "is_down": ticket.severity == "down",
         "due": "" if due_at is None else format_instant(due_at, zone, to.language),
         "zone": zone,
         "late": due_at is not None and due_at <= now,

@@ -17,6 +17,8 @@ MOST_CREDITS = 100
 
 _Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
 CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
+DocumentKind = Literal["invoice", "credit_note", "document"]
+"""A "document" is another billing system's invoice or credit note."""
 Tax = Literal["vat", "gst", "none"]
 
 
@@ -55,6 +57,9 @@ class AnnouncedCredit(BaseModel):
         "and then the credit is lost"
     )
     offset: _Hundredths = Field(default=0, description="The part of `total` that covered an earlier excess")
+    documents: list[tuple[DocumentKind, str]] = Field(
+        default=[], description="The kind and number of each document that has settled some of `total`"
+    )
     declined: _Hundredths = Field(default=0, description="It is not part of `total`")
     decline_reason: str | None = None
     decided_at: int | None = Field(default=None, description="Set if a decline or its withdrawal is the news")

@@ -15,6 +15,7 @@ from garant.choices import Language
 from garant.email_address import normalize_address
 from garant.time import parse_instant
 from shared.requests.request_body import RequestBody
+from shared.requests.status.fields import TEXT_LENGTH
 from shared.web.api import Text
 
 MAX_NAME_LENGTH = 200
@@ -101,6 +102,8 @@ class IncidentUpdate(_Part):
     components: tuple[Name, ...] = Field(max_length=1_000)
     url: Link | Literal[""]
     """Empty if no public page shows the incident."""
+    post_mortem: str = Field(default="", max_length=TEXT_LENGTH)
+    """Markdown. The email has it instead of the `paragraphs`, which only announce it."""
 
 
 class MaintenanceUpdate(_Part):

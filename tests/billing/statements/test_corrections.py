@@ -94,7 +94,7 @@ async def test_each_correction_is_sent_once_when_staff_ask_for_it(desk, monkeypa
 
     assert (len(first), len(others)) == (1, 3)
     emails = first | others
-    assert "replaces the statement that we sent on 1 December 2026" in words(emails["C-1"])
+    assert "replaces the one of 1 December 2026" in words(emails["C-1"])
     assert "Missed" in attached(emails["C-1"])
     for language, word in (("de", "korrigierter"), ("fr", "corrigé"), ("it", "rettificato")):
         assert word in emails[language]["Subject"]

@@ -233,7 +233,7 @@ async def test_credits_that_come_together_are_one_email_and_revisions_another(po
 
     text = await post.text()
     assert "credits for you" in text
-    assert "Amount: CHF 10.00 Status: Approved." in text
+    assert "Amount: CHF 10.00 Status: To be deducted" in text
     assert "outage on 5 November 2026" in text
 
     billing.issue("2026-11-01")
@@ -290,7 +290,7 @@ async def test_a_held_credit_is_told_when_it_is_released(post, billing):
 
     billing.release(NOVEMBER)
 
-    assert "CHF 12,000.00 Status: Approved." in await post.text()
+    assert "CHF 12,000.00 Status: To be deducted" in await post.text()
 
 
 @pytest.mark.parametrize(
@@ -326,7 +326,7 @@ async def test_a_waiting_claim_is_acknowledged_without_a_promise(post, billing):
     assert "Status: Claim received, awaiting approval" in text
     assert "deducted" not in text
     billing.release(NOVEMBER)
-    assert "Status: Approved" in words((await post.send())["C-1"])
+    assert "Status: To be deducted" in words((await post.send())["C-1"])
 
 
 async def test_no_credit_is_told_that_is_history_or_came_to_nothing(post, billing):
@@ -410,11 +410,30 @@ async def test_goodwill_and_its_withdrawal_are_told_with_their_reasons(post):
     id = give_goodwill(post.billing, "Sorry\n| for Monday")
     text = await post.text()
     assert "Goodwill credit (Sorry ¦ for Monday)" in text
-    assert not any(word in text for word in ("fall short", "staff-7"))
+    assert "a gesture of goodwill Hello Anna, We would like to offer you a credit as a gesture" in text
+    assert not any(word in text for word in ("SLA", "staff-7"))
     take_goodwill_back(post.billing, id)
     text = await post.text()
     assert "Taken back: Wrong customer" in text
-    assert "recalculated" not in text
+    assert "We have revised our gesture of goodwill." in text
+    assert "SLA" not in text
+
+
+async def test_goodwill_beside_a_credit_under_the_sla_is_still_a_gesture(post, billing):
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    give_goodwill(billing, "Sorry")
+    assert "Here is what our SLA gives you. We are adding a gesture of goodwill." in await post.text()
+
+
+async def test_a_settled_credit_names_its_invoice_and_not_a_voided_one(post, billing):
+    post.switch(credits=True)
+    post.close_november()
+    billing.book(credit("10.00", period="2026-11"))
+    (voided,) = billing.issue("2026-12-01")
+    invoice = billing.void(voided.number, replace=True)
+    assert f"Status: Already settled: see invoice {invoice.number} Amounts" in await post.text()
 
 
 @pytest.mark.parametrize(
@@ -429,7 +448,7 @@ async def test_a_credit_that_covers_an_earlier_excess_says_so(post, billing, amo
     post.close_november()
     billing.book(credit("10.00", period="2026-11"))
     billing.settle(NOVEMBER, "10.00")
-    assert "Status: Already settled" in await post.text()
+    assert "Status: Already settled Amounts" in await post.text()
     billing.book(credit("-4.00", total="6.00", revision=2, period="2026-11"))
     outage = {"cause": "outage", "period": "2026-11-05T08:00:00.000Z"}
     billing.book(credit(amount, **outage))

@@ -21,7 +21,7 @@ async def test_each_decline_and_each_withdrawal_is_emailed(post, billing):  # no
         assert f"Declined: CHF 10.00 Reason: {REASON} Status: Declined" in words(email)
         assert "<b>overdue" not in email.get_body().get_content() or not email.get_body("html")
         billing.reinstate(NOVEMBER)
-        assert "We no longer decline this credit. Status: Approved." in await post.text()
+        assert "We no longer decline this credit. Status: To be deducted" in await post.text()
 
 
 @pytest.mark.parametrize("is_claimed", [False, True])

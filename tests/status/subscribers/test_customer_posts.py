@@ -213,7 +213,7 @@ async def test_a_silent_update_never_reaches_subscribers_or_webhooks(vendor):
 async def test_customers_are_told_on_the_first_page_without_a_url_and_of_a_backdated_post(vendor):
     vendor.open(components=["api"], at="2026-11-02T08:00:00.000Z")
     text = dict(await vendor.send(url=""))[BEAT]
-    assert "statements and notices, write to support@garant.example." in text
+    assert "incidents and maintenance, write to support@garant.example." in text
     assert (URL in text, PORTAL in text) == (False, True)
 
 
@@ -427,4 +427,27 @@ async def test_customers_of_a_recovered_component_get_the_later_posts_and_the_po
     await vendor.send()
     emails = [row.data for row in rows(vendor.support, outgoing_emails) if row.recipient == CARLA]
     subjects = [message_from_bytes(data, policy=default)["Subject"] for data in emails]
-    assert sorted(subject.endswith("(post-mortem)") for subject in subjects) == [False, True]
+    assert sorted("post-mortem" in subject for subject in subjects) == [False, True]
+
+
+@ON_BOTH
+async def test_subscribers_and_customers_get_the_whole_post_mortem_as_it_was_last_edited(vendor):
+    vendor.add_public()
+    incident = vendor.open(components=["api"], notify_customers=False, notify_subscribers=False)
+    resolved = NewUpdate(text={"en": "Fixed."}, status="resolved", notify_subscribers=False)
+    vendor.write(store.update_incident, incident.id, resolved, ["api"], vendor.clock)
+    vendor.clock.now += 1
+    text = "# Cause\n\n- A **full** disk <b>\n\n|> Pay: | x\n\n" + "word " * 3_900 + "end."
+    for version in ("Draft", text):
+        new = NewPostMortem(text={"en": version}, notify_customers=True)
+        vendor.write(store.write_post_mortem, incident.id, new, vendor.clock)
+        vendor.dispatch()
+    await vendor.send()
+    sent = {row.recipient: row.data for row in rows(vendor.support, outgoing_emails)}
+    for address in (READER, BEAT):
+        email = message_from_bytes(sent[address], policy=default)
+        plain, html = (email.get_body((kind,)).get_content() for kind in ("plain", "html"))
+        assert email["Subject"].endswith(": post-mortem of “Slow”")
+        assert text in plain.replace("\r\n", "\n")
+        assert "<li>A <strong>full</strong> disk &lt;b&gt;</li>" in html
+        assert not re.search("resolved|Draft|We have published", plain + html)

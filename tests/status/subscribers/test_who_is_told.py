@@ -153,7 +153,7 @@ async def test_staff_can_stop_both_kinds_and_only_a_later_sign_up_overrides_that
     assert (set(await post(vendor)), subscribed(vendor)) == ({ANNA}, [])
     vendor.clock.now += HOUR
     subscribe(vendor.engine, BEAT, None, vendor.clock.now, "en")
-    assert "because you subscribed" in (await post(vendor))[BEAT]
+    assert "Unsubscribe:" in (await post(vendor))[BEAT]
 
 
 async def test_an_opt_out_follows_a_contact_whom_an_import_moves_to_another_customer(vendor):

@@ -46,6 +46,14 @@ def test_an_update_adds_no_button_or_heading() -> None:
     assert list_headings(html) == ["Slow answers"]
 
 
+def test_the_link_to_unsubscribe_is_never_the_button() -> None:
+    values = notification("incident", "en", about={"kind": "incident", **ABOUT["incident"], "url": ""})
+    private = StatusNotification.model_validate(values).model_copy(update={"page_url": ""})
+    html = write_status_email(SupportSettings(), private, NOW).html or ""
+    assert list_buttons(html) == []
+    assert f'<a href="{private.unsubscribe_url}">Unsubscribe</a>' in html
+
+
 def test_the_button_has_a_shade_of_the_brand_on_which_white_can_be_read() -> None:
     assert '<td bgcolor="#7a7a00"' in (brand_email(write("change"), Brand(colour="#ffff00")).html or "")
 

@@ -3,12 +3,14 @@
 import re
 from importlib.resources import files
 from string import Formatter
+from typing import get_args
 
 import pytest
 from jinja2 import UndefinedError
 
 from services.support.email.writing.render_email import render_email
 from shared.locales.locale import LANGUAGES, Language, read_translations
+from shared.requests.support.customer_emails import DocumentKind
 
 TEMPLATES = "\n".join(
     file.read_text()
@@ -43,7 +45,8 @@ def test_no_text_can_change_the_layout(language: Language) -> None:
 
 def test_the_templates_use_exactly_the_texts_of_the_catalogue() -> None:
     keys = {key for key in read_texts("en") if "." in key and not key.startswith("severity_keywords.")}
-    assert set(re.findall(r'\bt\("(.+?)"', TEMPLATES)) == keys
+    documents = {f"credit.{kind}" for kind in get_args(DocumentKind)}  # `customer_emails.py` lists these
+    assert set(re.findall(r'\bt\("(.+?)"', TEMPLATES)) == keys - documents
 
 
 def test_the_templates_have_no_words_of_their_own() -> None:

@@ -89,7 +89,7 @@ def render_terms(
 
 
 EMAILS: dict[Callable[..., RenderedEmail], tuple[str, ...]] = {
-    render_quota: ("S-1", "6 h 45 min", "2 h 15 min", "9 h", "75", "2026", "2027", "support@acme.example"),
+    render_quota: ("S-1", "6 h 45 min", "2 h 15 min", "9 h", "75", "2026", "2027"),
     render_missed: ("A-1", "S-1", "16:21", "24", f"{CONSOLE}/tickets/T-000017"),
     render_at_risk: ("A-1", "S-1", "16:21", "24", f"{CONSOLE}/tickets/T-000017"),
     render_terms: ("2027", "99", "24 ", "08:00–17:00", "https://acme.example/terms", "000"),

@@ -80,3 +80,24 @@ def test_a_word_that_names_two_severities_stands_for_the_more_urgent():
 def test_a_part_of_the_vendors_name_is_enough(name):
     subjects = "[P1] app", "[kritisch] app", f"[{name}] app", "[ ] app"
     assert [parse_severity(one, (), OURS, [{"down": name}]) for one in subjects] == ["down"] * 3 + [None]
+
+
+RELEASED_TAGS = {
+    "down": "down, hors service, ausgefallen, fuori servizio, Application down in production, "
+    "Application coupée en production, Anwendung im Betrieb ausgefallen, "
+    "Applicazione interrotta in produzione",
+    "serious": "serious, grave, schwerwiegend, Serious degradation, Dégradation sérieuse, "
+    "Schwerwiegende Beeinträchtigung, Degrado grave",
+    "moderate": "moderate, modéré, mittel, moderato, Moderate impact, Impact modéré, Mässige Auswirkung, "
+    "Impatto moderato",
+    "limited": "limited, limité, gering, limitato, Limited impact, Impact limité, Geringe Auswirkung, "
+    "Impatto limitato",
+}
+"""What release 0.5.0 understood. Customers go on typing it, however the translations are reworded."""
+
+
+@pytest.mark.parametrize("severity", SEVERITIES)
+def test_the_tags_that_customers_have_learnt_work_with_and_without_accents(severity: str) -> None:
+    for tag in RELEASED_TAGS[severity].split(", "):
+        for typed in (tag, tag.replace("é", "e").replace("ä", "a").upper()):
+            assert parse_severity(f"[{typed}] app", (), OURS) == severity

@@ -150,7 +150,7 @@ def test_thresholds_that_one_entry_of_work_crossed_are_one_email_with_the_curren
     (id,) = support.write()
     assert id == "quota/S-1/2026-01-01/0/10/90/C-1"
     email = support.emails()[id]
-    assert email.subject == "Support : 90 % du temps compris sont utilisés (S-1)"
+    assert email.subject == "Vous avez utilisé 90 % de vos heures de support (S-1)"
     for figure in ("8 h 20 min (92 %)", "40 min", "31 décembre 2026", "Bonjour Anna Rochat"):
         assert figure in email.text
     assert email.recipients == ("anna@demo.example",)

@@ -10,12 +10,12 @@ from garant.time import MINUTE, format_instant
 from services.support.tables import outgoing_emails
 from tests.support.notifications.test_notifications import ANNA, BEAT, YEAR, Support, at
 
-CORRECTION = "Support : rectification du temps utilisé (S-1)"
-USED_UP = "Support : le temps compris est épuisé (S-1)"
+CORRECTION = "Rectification de vos heures de support (S-1)"
+USED_UP = "Vos heures de support sont épuisées (S-1)"
 
 
 def reached(percent):
-    return f"Support : {percent} % du temps compris sont utilisés (S-1)"
+    return f"Vous avez utilisé {percent} % de vos heures de support (S-1)"
 
 
 class Quota(Support):
@@ -85,7 +85,7 @@ def test_only_the_contacts_who_were_warned_get_the_two_sentences(engine):
     assert " ".join(email.text.split()) == (
         "Bonjour Anna Rochat, Nous avons corrigé le temps saisi pour votre abonnement S-1 : notre dernier "
         "avertissement n’est donc plus valable. Vous avez utilisé 30 min sur un total de 1 h 40 min pour "
-        "l’année d’abonnement en cours. Avec nos meilleures salutations Acme SA"
+        "l’année d’abonnement en cours. Meilleures salutations Acme SA"
     )
 
 

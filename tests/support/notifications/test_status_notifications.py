@@ -90,7 +90,7 @@ def test_text_and_html_say_what_they_must(kind: str, language: Language) -> None
     for value in expected:
         assert value in text
         assert value in html
-    assert ("Europe/Zurich" in text) == (kind != "confirm")
+    assert ("Europe/Zurich" in text) == (kind not in ("confirm", "corrected"))
     assert f'lang="{language}"' in html
     assert "Acme Suite" in email["Subject"]
     assert "{" not in text + email["Subject"]

@@ -268,7 +268,7 @@ def test_a_crash_loses_nothing_and_two_instances_repeat_nothing(desk, monkeypatc
 def test_the_alert_and_the_news_of_an_urgent_ticket_are_one_email_whichever_comes_first(desk):
     desk.call("PUT", "/ticket-emails", address=MAX, is_on=False)
     first = desk.write("[down] Bloqué").ticket
-    assert desk.read()[STAFF].subject == f"Demande urgente {first} de Acme SA : [down] Bloqué"
+    assert desk.read()[STAFF].subject == f"Ticket urgent {first} de Acme SA : [down] Bloqué"
     second, third = (desk.write(f"[down] {subject}").ticket for subject in ("Rien", "Vide"))
     alert = desk.alert(first, second, third)
     emails = desk.unread()
@@ -283,7 +283,7 @@ def test_a_ticket_that_is_raised_after_its_announcement_is_alerted_of(desk):
     desk.read()
     desk.call("POST", f"/tickets/{ticket}/severity", severity="down")
     desk.alert(ticket, account="unknown")
-    assert desk.unread()[MAX].subject.startswith(f"Demande urgente {ticket} sans client : ")
+    assert desk.unread()[MAX].subject.startswith(f"Ticket urgent {ticket} sans client : ")
 
 
 def cause_email(desk, kind):

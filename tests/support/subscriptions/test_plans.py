@@ -93,7 +93,7 @@ def test_a_ticket_without_support_is_acknowledged_once_and_waits_for_no_deadline
     mark_without_support(support.engine, support.settings, "T-000001", support.clock)  # a second instance
     (sent,) = inbox.rows(outgoing_emails)
     assert sent.purpose == "acknowledgement"
-    assert "bien reçu votre demande T-000001" in plain_text(sent)
+    assert "ouvert le ticket T-000001" in plain_text(sent)
     found = worklist(support, 30 * DAY)
     assert [(one.sla_status, one.without_support, one.due_at) for one in found.waiting] == [
         ("uncovered", True, None)

@@ -201,7 +201,7 @@ def test_a_stranger_gets_no_deadline_and_no_offer_of_a_subscription(inbox: Inbox
     log.publish(uncovered())
     (sent,) = inbox.rows(outgoing_emails)
     assert (sent.purpose, sent.recipient) == ("uncovered", "zoe@elsewhere.example")
-    assert "nous ne connaissons pas encore votre adresse" in plain_text(sent)
+    assert "Ne connaissant pas encore votre adresse" in plain_text(sent)
     assert "abonnement" not in plain_text(sent)
     assert inbox.rows(tickets)[0].covered is False
 
@@ -299,14 +299,26 @@ def render(language: Language, due_at: int | None, account: str = "A-1", **setti
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_the_acknowledgement_names_ticket_deadline_and_severities_in_each_language(
+def test_the_acknowledgement_names_ticket_and_deadline_in_each_language(
     language: Language,
 ) -> None:
     in_time, late = render(language, DUE), render(language, parse_instant(MONDAY))
     assert format_instant(DUE, "Europe/Zurich", language).replace("\xa0", " ") in one_line(in_time.text)
-    assert all(f"[{keyword}]" in one_line(in_time.text) for keyword in severity_keywords(language).values())
+    assert "[" not in in_time.text
     assert f'lang="{language}"' in in_time.html
     ended, unknown = render(language, None), render(language, None, "unknown")
     texts = {one_line(one.text) for one in (in_time, late, ended, unknown)}
     assert len(texts) == 4
     assert all("T-000001" in text for text in texts)
+
+
+@pytest.mark.parametrize(("subject", "offers_more"), [("Lento", True), ("[down] Fermo", False)])
+def test_the_reply_that_the_acknowledgement_asks_for_joins_the_ticket(
+    inbox: Inbox, log: Log, subject: str, offers_more: bool
+) -> None:
+    inbox.receive_one(email(subject))
+    log.publish(replace(due(), severity=inbox.rows(tickets)[0].severity))
+    (sent,) = inbox.rows(outgoing_emails)
+    assert ("più urgente" in plain_text(sent)) == offers_more
+    inbox.receive_one(email(parse(sent)["Subject"], "È urgente.", message_id="<2@demo.example>"))
+    assert [one.ticket for one in inbox.rows(messages)] == ["T-000001"] * 2

@@ -7,16 +7,17 @@ what it has told before.
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Sequence
 from datetime import date
-from typing import Any
+from typing import Any, get_args
 
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, Row, delete, select, update
 
 from garant.client.support.notifications import QUEUE_CREDIT_EMAIL
 from garant.time import Instant, parse_instant
-from services.billing.credits.balances import CreditBalance, compute_balances
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.email_queue import GATHER_MS
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.offsets import sum_offsets
@@ -41,6 +42,7 @@ from shared.requests.support.customer_emails import (
     AnnouncedCredit,
     CreditEmail,
     CreditOutcome,
+    DocumentKind,
     Tax,
 )
 from shared.terms.credit_periods import credit_day, period_dates
@@ -149,10 +151,21 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int, 
                 credit = _announce(one, subscription, before[one.credit], records[one.credit], zone)
                 credit.only_if_told, credit.decided_at = not is_news, decided_at if is_decided else None
                 credit.offset = max(min(offsets[one.credit], one.payable), 0)
+                credit.documents = _list_documents(entries, one.credit)
                 credits.append(credit)
         own = list_subscription_ids(connection, account=rows[0].account) if credits else []
         products = read_products(connection, own)
     return CreditEmail(account=rows[0].account, credits=credits, tax=tax, products=products)
+
+
+def _list_documents(entries: Sequence[LedgerEntry], credit: str) -> list[tuple[DocumentKind, str]]:
+    """The documents that settle the credit. What a voided invoice deducted cancels out with its reversal."""
+    used = Counter[tuple[DocumentKind, str]]()
+    for entry in entries:
+        for kind in get_args(DocumentKind):
+            if entry.credit == credit and (number := getattr(entry, kind)):
+                used[kind, number] -= entry.amount
+    return [document for document, amount in used.items() if amount]
 
 
 def _is_on_statement(connection: Connection, balance: CreditBalance, zone: str) -> bool:

@@ -2,10 +2,11 @@
 
 A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings
 (`|= title`, or `|- title` below one), rows of a table (`| label | value`), links, and links with a label
-(`|> label: | link`). Values are one line each and never markup: they cannot add a block, a header or a tag.
+(`|: label: | link`). Values are one line each and never markup: they cannot add a block, a header or a tag.
+The block `|*` stands for a text that staff wrote in Markdown.
 
-In HTML, the first link with a label is a button, and an email that has one begins with a heading: its
-subject, unless the template begins with another.
+In HTML, a label is the text of its link. The first link that has `|>` for `|:` is a button, and an email that
+has one begins with a heading: its subject, unless the template begins with another.
 
 A template has the logic and no words. `t("quota.used")` is the text `used` in the table `[quota]` of the
 language's catalogue, `templates/LANGUAGE.toml`. The email's values and the keyword arguments of `t` fill in
@@ -25,6 +26,7 @@ from msgspec import Struct
 from services.support.email.writing.translations import email_locale
 from shared.locales.locale import Language, elide_articles
 from shared.user_input.encoded_words import sanitize_header
+from shared.web.markdown import render_markdown
 
 _WIDTH = 72
 _LONGEST_LABEL = 32
@@ -52,7 +54,7 @@ class Quote(Struct, frozen=True):
 
 
 class Block(Struct, frozen=True):
-    """A paragraph of lines, rows of a table, a link, or a heading with the sign that underlines it."""
+    """A paragraph of lines, rows of a table, a link, Markdown, or a heading and its underline."""
 
     lines: Sequence[str] = ()
     rows: Sequence[tuple[str, str]] = ()
@@ -60,6 +62,8 @@ class Block(Struct, frozen=True):
     heading: str = ""
     underline: str = ""
     label: str = ""
+    is_button: bool = False
+    markdown: str = ""
 
 
 def _environment(*, autoescape: bool) -> Environment:
@@ -73,11 +77,15 @@ def _environment(*, autoescape: bool) -> Environment:
 
 
 _texts = _environment(autoescape=False)  # plain text; all of it is escaped where it becomes HTML
-_html = _environment(autoescape=True).get_template("email.html")
+_html = _environment(autoescape=True).get_template("email.html", globals={"render_markdown": render_markdown})
 
 
 def render_email(
-    template: str, language: Language, values: Mapping[str, Any], longest_value: int = _LONGEST_VALUE
+    template: str,
+    language: Language,
+    values: Mapping[str, Any],
+    longest_value: int = _LONGEST_VALUE,
+    markdown: str = "",
 ) -> RenderedEmail:
     """Render the template ("quota") in `language`; a value is cut after `longest_value` characters.
 
@@ -87,9 +95,9 @@ def render_email(
     source = elide_articles(source, language)
     subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
     subject = sanitize_header(subject.replace("\u00a0", " "), _LONGEST_SUBJECT)
-    blocks = [_parse_block(part) for part in parts]
+    blocks = [Block(markdown=markdown) if part.strip() == "|*" else _parse_block(part) for part in parts]
     text = "\n\n".join(_plain_text(block) for block in blocks) + "\n"
-    button = next((block for block in blocks if block.label), None)
+    button = next((block for block in blocks if block.is_button), None)
     if button and not blocks[0].heading:
         blocks.insert(0, Block(heading=subject, underline="="))
     html = _html.render(language=language, subject=subject, blocks=blocks, button=button)
@@ -151,9 +159,10 @@ def _parse_block(part: str) -> Block:
     lines = [line.strip() for line in part.splitlines() if line.strip()]
     if lines[0].startswith(("|=", "|-")):
         return Block(heading=" ".join(lines)[2:].strip(), underline=lines[0][1])
-    if lines[0].startswith("|>"):
+    if lines[0].startswith(("|>", "|:")):
         label, link = (half.strip() for half in " ".join(lines)[2:].split("|"))
-        return Block(link=link, label=label) if _LINK.fullmatch(link) else Block(lines=[f"{label} {link}"])
+        block = Block(link=link, label=label, is_button=lines[0][1] == ">")
+        return block if _LINK.fullmatch(link) else Block(lines=[f"{label} {link}"])
     if all(line.startswith("|") for line in lines):
         rows = [line[1:].split("|", 1) for line in lines]
         return Block(rows=[(label.strip(), value.strip()) for label, value in rows])
@@ -170,7 +179,7 @@ def _plain_text(block: Block) -> str:
     elif block.label:
         text = f"{_wrap(block.label)}\n\n{block.link}"
     else:
-        text = block.link or _wrap("\n".join(block.lines))
+        text = block.link or block.markdown.strip("\n") or _wrap("\n".join(block.lines))
     return text.replace("\u00a0", " ")
 
 
