@@ -65,6 +65,15 @@ def test_the_country_fills_in_the_first_form(databases, browser, start_console):
         expect(page.locator("#region, #skip-terms")).to_have_count(0)
 
 
+def test_the_first_form_keeps_the_language_that_the_reader_reads_or_chose(databases, browser, start_console):
+    with signed_in(browser, start_console(), "Ida", locale="fr-CH") as page:
+        for country, currency, language in (("CH", "CHF", "fr"), ("DE", "EUR", "it")):
+            page.locator("#field-country").select_option(country)
+            expect(page.locator("#field-currency")).to_have_value(currency)
+            expect(page.locator("#field-language")).to_have_value(language)
+            page.locator("#field-language").select_option("it")
+
+
 @pytest.mark.slow
 def test_nothing_on_the_screens_of_a_german_installation_is_swiss(databases, tmp_path):
     def find_swiss(*paths):

@@ -65,7 +65,7 @@ def test_a_page_marks_its_entry_and_its_tab_even_if_they_are_unused(visit):
 
 
 def test_the_palette_finds_tabs_and_leaves_out_unused_screens(visit):
-    assert visit("/search?q=mail server").xpath("//a/@href") == ["/system/mailbox"]
+    assert visit("/search?q=mail and access").xpath("//a/@href") == ["/system/mailbox"]
     assert visit("/search?q=tickets", "tickets").xpath("//a/@href") == ["/tickets"]
     assert "Tickets" not in visit("/search?q=tickets").text_content()
 

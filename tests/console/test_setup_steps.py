@@ -25,7 +25,7 @@ SETUP = {"address": None, "skipped": []} | dict.fromkeys(
     ("sends", "receives", "authenticates", "has_help_desk"), False
 )
 MAILBOX = SETUP | {"address": "a@vendor.example", "sends": True, "receives": True, "authenticates": True}
-ALL = {"terms", "seller", "targets", "customers", "mailbox"}
+ALL = {"terms", "seller", "targets", "customers", "mailbox", "incoming"}
 
 
 @pytest.mark.parametrize(
@@ -42,14 +42,15 @@ ALL = {"terms", "seller", "targets", "customers", "mailbox"}
         ({"measuring": {"shop": "silent"}}, {"targets"}),
         ({"measuring": {"shop": "removed"}}, set()),
         ({"overview": {"subscriptions": 1}}, {"customers"}),
-        ({"setup": MAILBOX}, {"mailbox"}),
+        ({"setup": MAILBOX}, {"mailbox", "incoming"}),
         ({"setup": MAILBOX | {"address": None}}, set()),
-        ({"setup": MAILBOX | {"authenticates": False}}, set()),
-        ({"setup": MAILBOX | {"has_help_desk": True, "receives": False}}, {"mailbox"}),
-        ({"setup": MAILBOX | {"receives": False}, "has_tickets": False}, {"mailbox"}),
-        ({"setup": MAILBOX | {"sends": False}, "has_tickets": False}, set()),
-        ({"setup": SETUP | {"has_help_desk": True}, "seller": SELLER | {"source": "database"}}, {"seller"}),
-        ({"setup": SETUP | {"skipped": ["terms", "seller", "mailbox"]}}, {"terms", "mailbox"}),
+        ({"setup": MAILBOX | {"authenticates": False}}, {"mailbox"}),
+        ({"setup": MAILBOX | {"sends": False}}, {"incoming"}),
+        ({"has_tickets": False}, set()),
+        ({"has_tickets": False, "terms": [OWN]}, {"terms", "incoming"}),
+        ({"setup": SETUP | {"has_help_desk": True}}, {"incoming"}),
+        ({"seller": SELLER | {"source": "database"}}, {"seller"}),
+        ({"setup": SETUP | {"skipped": ["terms", "seller", "mailbox"]}}, {"terms", "mailbox", "incoming"}),
     ],
 )
 def test_a_step_is_gone_when_it_is_done_or_does_not_apply(answers: dict[str, Any], gone: set[str]) -> None:
@@ -125,3 +126,18 @@ def test_past_outages_are_a_step_that_can_be_skipped(skipped: list[str], names: 
     answers: dict[str, Any] = dict.fromkeys(("terms", "seller", "measuring", "overview"))
     steps = list_steps(**answers | {"setup": MAILBOX | {"skipped": skipped}}, needs_history=True)
     assert [step.name for step in steps] == names
+
+
+@pytest.mark.parametrize(
+    ("settings", "skipped", "names"),
+    [
+        ({}, [], ["sign_in", "portal"]),
+        ({"local_sign_in": True}, ["portal"], ["sign_in"]),
+        ({"email_sign_in": True}, [], ["portal"]),
+        ({"oidc_issuer": "https://id.example", "portal_url": "https://my.example"}, [], []),
+    ],
+)
+def test_sign_in_and_portal_are_steps(settings: dict[str, Any], skipped: list[str], names: list[str]) -> None:
+    answers: dict[str, Any] = dict.fromkeys(("terms", "seller", "measuring", "overview"))
+    answers |= {"setup": MAILBOX | {"skipped": skipped}, "console": ConsoleSettings(**settings)}
+    assert [step.name for step in list_steps(**answers)] == names

@@ -57,6 +57,7 @@ ROUTINE = """
 /status-page/preview/maintenance
 /status-page/subscribers
 /status-page/subscribers/export
+/system/mailbox
 /terms/comparison
 /terms/page
 /tickets/emails/sent/{email}/{decision}

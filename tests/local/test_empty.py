@@ -30,6 +30,7 @@ IBAN = "CH93 0076 2011 6238 5295 7"
 SHEET = """subscription,account,price,currency,term,starts_on,ends_on,deployment,language
 S-3,A-3,500.00,CHF,month,2025-01-01,2025-03-01,on-premises,de
 """
+ACCESS_STEPS = ("mailbox", "incoming", "sign_in", "portal")
 
 
 @pytest.fixture
@@ -107,7 +108,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
     address = console_address(environment)
     with running(environment, options=["--empty"]) as garant, signed_in(browser, address, STAFF) as page:
         assert "without the demonstration" in garant("demo", "break", status=1)
-        eventually(lambda: steps(page) == ["terms", "seller", "targets", "customers", "mailbox"])
+        eventually(lambda: steps(page) == ["terms", "seller", "targets", "customers", *ACCESS_STEPS])
         assert find_accessibility_problems(page) == []
         assert "All caught up" not in today(page)
         assert STATUS.get("/targets") == SUPPORT.get("/accounts") == BILLING.get("/subscriptions") == []
@@ -122,7 +123,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         sell(2, "shpo")
         details = {"name": "Muster AG", "postal_code": "3011", "town": "Bern", "email": "a@muster.example"}
         BILLING.put("/customers/A-1", details)
-        assert steps(page) == ["seller", "mailbox"]
+        assert steps(page) == ["seller", *ACCESS_STEPS]
         assert "2 invoices are blocked No seller details yet" in today(page)
         assert "1 subscription is not monitored Target shpo doesn’t exist" in today(page)
         assert "shpo Not monitored" in (page.goto("/customers/A-2") and page.locator("main").inner_text())

@@ -9,7 +9,9 @@ from garant.client.answer import Answer, Field
 from garant.client.endpoint import Endpoint
 
 Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
-SkippableStep = Literal["terms", "seller", "france", "targets", "outages", "mailbox"]
+SkippableStep = Literal[
+    "terms", "seller", "france", "targets", "outages", "mailbox", "incoming", "sign_in", "portal"
+]
 
 
 class SetupResponse(Answer):
@@ -54,7 +56,15 @@ class SetupResponse(Answer):
         description="The recipients of staff alerts by email, except those to whom the alerts cannot be "
         "delivered",
     )
+    console_url: str | None = Field(default=None, description="Where links in emails to staff lead")
+    portal_url: str | None = Field(default=None, description="Where links in emails to customers lead")
+
+
+class MailDiagnosis(Answer):
+    level: Literal["ok", "warning", "error"]
+    text: str = Field(description="What was tried, or what to change, as `garant platform check` prints it")
 
 
 GET_SETUP = Endpoint("GET", "/setup", SetupResponse)
 SKIP_SETUP_STEP = Endpoint("PUT", "/setup/skipped/{step}", NoneType)
+CHECK_MAIL = Endpoint("POST", "/setup/check", list[MailDiagnosis])

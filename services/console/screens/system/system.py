@@ -10,10 +10,10 @@ from msgspec import Struct
 
 from garant.client.conditions import ActiveCondition
 from garant.client.support.backups import GET_BACKUPS
-from garant.client.support.inbox import COUNT_SKIPPED_EMAILS
 from garant.client.support.setup import GET_SETUP
 from services.console.lookups.service_health import Metric, read_metrics
 from services.console.people import Role
+from services.console.screens.system.connections import show_mailbox, try_connection
 from services.console.screens.system.customer_emails_page import save_customer_emails, show_customer_emails
 from services.console.screens.system.seller_page import choose_issuer, save_seller, show_seller
 from services.console.staff.conditions import condition_tasks, read_conditions
@@ -29,21 +29,10 @@ SCREEN.post("/seller", Role.BILLING)(save_seller)
 SCREEN.post("/seller/issuer", Role.BILLING)(choose_issuer)
 SCREEN.get("/emails")(show_customer_emails)
 SCREEN.post("/emails", Role.BILLING)(save_customer_emails)
+SCREEN.get("/mailbox")(show_mailbox)
+SCREEN.post("/mailbox", Role.OPERATIONS, Role.ADMIN, is_routine=True)(try_connection)
 
 _RUNBOOKS = "/manual/docs/operations/runbooks"
-_MAILBOX_GUIDE = "/manual/docs/how-to/mailbox.md"
-_MAILBOX_SETTINGS = {
-    "address": ("ADDRESS",),
-    "sends": ("SMTP_HOST", "SMTP_PORT", "SMTP_TLS", "SMTP_USER", "SMTP_PASSWORD"),
-    "receives": ("IMAP_HOST", "IMAP_USER", "IMAP_PASSWORD"),
-    "authenticates": ("AUTHSERV_ID",),
-}
-_PROVIDERS = {"microsoft": "Microsoft 365", "google": "Google Workspace"}
-_OAUTH_SETTINGS = {
-    "client-credentials": ("OAUTH_CLIENT_ID", "OAUTH_CLIENT_SECRET"),
-    "refresh-token": ("OAUTH_CLIENT_ID", "OAUTH_REFRESH_TOKEN"),
-    "service-account": ("OAUTH_SERVICE_ACCOUNT_KEY",),
-}
 _TO_READ = (
     "garant_sla_projection_lag_records",
     "garant_billing_lag_records",
@@ -106,36 +95,6 @@ def show(request: StaffRequest) -> Response:
         recipients=setup and setup.alert_recipients,
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,
-    )
-
-
-@SCREEN.get("/mailbox")
-def show_mailbox(request: StaffRequest) -> Response:
-    """What support has of a mailbox, the settings for what is missing, and the emails that were skipped."""
-    setup = request.support.call(GET_SETUP)
-    logins = {"sends": setup.smtp_login, "receives": setup.imap_login}
-    parts = dict(_MAILBOX_SETTINGS)
-    for part, login in logins.items():
-        if login in _OAUTH_SETTINGS:
-            parts[part] = (*(one for one in parts[part] if "PASSWORD" not in one), *_OAUTH_SETTINGS[login])
-    if provider := _PROVIDERS.get(setup.provider or ""):
-        parts["authenticates"] = ("MAIL_PROVIDER",)
-    # An older support service knows neither logins nor skipped emails.
-    skipped = request.support.call(COUNT_SKIPPED_EMAILS) if logins["receives"] else []
-    return request.render(
-        "mailbox.html",
-        setup=setup,
-        parts=parts,
-        is_set={
-            "address": bool(setup.address),
-            "sends": setup.sends,
-            "receives": setup.receives,
-            "authenticates": setup.authenticates,
-        },
-        logins=logins,
-        provider=provider,
-        skipped=skipped,
-        guide=_MAILBOX_GUIDE,
     )
 
 

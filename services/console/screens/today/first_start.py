@@ -16,9 +16,11 @@ from shared.user_input.countries import country_names
 
 
 def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[str, str], ...]:
-    """The fields' values, `known` or suggested by the country, and the countries, zones and languages."""
+    """The fields' values, and the countries, zones and languages. Unless they are `known`, the country
+    suggests currency and zone, and the language is the reader's."""
     country = (request.form.values or request.request.query_params).get("country", known["country"])
-    values = suggest_settings(country) | {name: value for name, value in known.items() if value}
+    values = suggest_settings(country) | {"language": request.locale.language}
+    values |= {name: value for name, value in known.items() if value}
     values |= {"chosen": country, "issuer": request.unless_away(lambda: _read_issuer(request)) or ""}
     zones = {one: one for one in (*list_country_zones(country), *list_zones())}
     return values, country_names(request.locale.language), zones, dict(LANGUAGE_CHOICES)

@@ -13,6 +13,8 @@ from garant.client.status.terms import TermsResponse
 from garant.client.support.setup import SetupResponse
 from garant.time import DAY, parse_instant
 from services.console.people import Role
+from services.console.screens.system.connections import find_missing
+from services.console.settings import ConsoleSettings
 from shared.calendar import local_date
 from shared.runtime.demonstration import DEMO_VERSIONS
 
@@ -56,6 +58,7 @@ def list_steps(
     abroad: bool = False,
     needs_history: bool = False,
     has_tickets: bool = True,
+    console: ConsoleSettings | None = None,
 ) -> list[Step]:
     """The steps in the order in which to take them, from the services' answers. An answer that is None
     (the service is away) leaves its step out. Nobody is invited to move into the demonstration. A vendor
@@ -64,7 +67,7 @@ def list_steps(
         return []
 
     def find_open() -> Iterator[Step]:
-        if terms is not None and all(one.effective_on is None for one in terms):
+        if lacks_terms := terms is not None and all(one.effective_on is None for one in terms):
             yield (
                 Step("own_terms", "terms", "/terms/new", False)
                 if abroad
@@ -83,10 +86,16 @@ def list_steps(
             yield Step(name, "customers", f"/customers/subscriptions/{page}", is_optional=False)
         if needs_history:
             yield Step("outages", "targets", "/targets/outages/import")
-        if has_tickets and not setup.has_help_desk:
-            if not (setup.address and setup.sends and setup.receives and setup.authenticates):
-                yield Step("mailbox", "email", "/system/mailbox")
-        elif not (setup.address and setup.sends):
-            yield Step("mailbox", "email", "/system/mailbox", wording="sending")
+        missing, wants_mail = find_missing(setup, console), "mailbox" not in setup.skipped
+        # Until there are terms, nobody knows whether the vendor takes tickets.
+        wants_tickets = wants_mail and (has_tickets or lacks_terms) and not setup.has_help_desk
+        for part, name, icon, is_wanted in (
+            ("sends", "mailbox", "email", wants_mail),
+            ("receives", "incoming", "tickets", wants_tickets),
+            ("sign_in", "sign_in", "people", True),
+            ("portal", "portal", "globe", wants_mail),
+        ):
+            if is_wanted and missing[part]:
+                yield Step(name, icon, f"/system/mailbox#mailbox-{part}")
 
     return [step for step in find_open() if not (step.is_optional and step.name in setup.skipped)]

@@ -139,6 +139,7 @@ def show(request: StaffRequest) -> Response:
         setup=setup(),
         abroad=abroad,
         has_tickets=request.uses("tickets"),
+        console=request.console.settings,
         needs_history=lacks_history(overview, monitored_since, request.now, request.zone),
     )
     blocked = overview.blocked if overview and not hold() else []

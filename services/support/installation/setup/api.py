@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine, select
 
-from garant.client.support.setup import SetupResponse, SkippableStep
+from garant.client.support.setup import MailDiagnosis, SetupResponse, SkippableStep
 from garant.email_address import domain_of
 from services.support.email.sending.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.help_desks.registry import desks_in_use
+from services.support.inbox.diagnose_mail import diagnose
 from services.support.installation.setup.features import read_features
 from services.support.notifications.recipients import list_alert_recipients, receives_alerts
 from services.support.settings import SupportSettings
@@ -48,7 +51,15 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             daily_limit=daily_limit,
             over_budget=over_budget,
             alert_recipients=recipients,
+            console_url=settings.console_url,
+            portal_url=settings.portal_url,
         )
+
+    @routes.post("/setup/check")
+    def check_mail(protocol: Literal["imap", "smtp"]) -> list[MailDiagnosis]:
+        """Log in to the configured mailbox or relay, if there is one. No email is sent or marked as read."""
+        alone = settings.model_copy(update={"smtp_host" if protocol == "imap" else "imap_host": ""})
+        return [MailDiagnosis(level=level, text=text) for level, text in diagnose(alone)]
 
     @routes.put("/setup/skipped/{step}", status_code=204, response_class=Response)
     def skip(step: SkippableStep) -> None:
