@@ -121,8 +121,11 @@ def test_from_the_alert_to_told_customers_a_post_mortem_an_exclusion_and_goodwil
         phone.get_by_role("textbox", name="Message").fill("# Cause\nA **flood** at our provider. <b>")
         preview = phone.frame_locator("#preview-edit iframe")
         expect(preview.locator("strong", has_text="flood")).to_be_attached()
+        phone.get_by_role("checkbox", name="Affected customers").check()
         phone.get_by_role("button", name="Publish").tap()
         expect(phone.locator("#post-mortem")).to_contain_text("A flood at our provider. <b>")
+        (post_mortem,) = eventually(lambda: read_emails("florist@customers.example", "post-mortem"))
+        assert "A <strong>flood</strong> at our provider." in post_mortem.get_body(("html",)).get_content()
 
         # The demonstration's terms credit every outage.
         cost = phone.locator("#summary div", has_text="ost").locator("dd")

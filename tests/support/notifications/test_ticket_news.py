@@ -273,7 +273,7 @@ def test_the_alert_and_the_news_of_an_urgent_ticket_are_one_email_whichever_come
     alert = desk.alert(first, second, third)
     emails = desk.unread()
     assert [first in emails[to].text for to in (STAFF, MAX)] == [False, True]
-    assert f"{second}: « [down] Rien ». De Acme SA, reçue le" in words(emails[STAFF])
+    assert f"{second}: « [down] Rien ». De Acme SA, reçu le" in words(emails[STAFF])
     assert "Rien" not in str(describe_alert(alert, "fr"))  # what chats get
     assert desk.read() == {}
 

@@ -203,7 +203,7 @@ def test_a_quota_warning_promises_only_what_the_plan_has(support, plan, next_pla
     support.write()
     (sent,) = support.emails().values()
     text = " ".join(sent.text.split())
-    assert ("première réponse" in text, "prochaine année" in text) == (response_times, resets)
+    assert ("première réponse" in text, "se renouvellent" in text) == (response_times, resets)
 
 
 async def test_each_customer_is_told_what_their_plan_promises(topics, mail, tmp_path):

@@ -243,7 +243,7 @@ def acknowledge(inbox, ticket):
 def test_the_acknowledgement_says_what_is_down_and_links_to_the_public_incident(inbox, http, clock):
     report(http, clock(), incident=PAGE)
     text = acknowledge(inbox, write(inbox))
-    assert "interruzione che riguarda Shop da venerdì 27 novembre 2026 alle 09:50." in text
+    assert "interruzione riguarda Shop da venerdì 27 novembre 2026 alle 09:50." in text
     assert PAGE in text
 
 
