@@ -170,6 +170,7 @@ def test_staff_download_the_evidence_and_see_which_time_was_corrected(
     expect(page.get_by_text("Corrected by a person: down")).to_be_visible()
     expect(page.locator(".timeline span.stated")).to_have_text("Corrected")
     with page.expect_download() as download:
+        page.locator("#evidence-file summary").click()
         page.get_by_role("link", name="Download evidence file").click()
     totals = garant_in(installation)("replay", str(download.value.path()), "--credits")
     total = BILLING.get(f"/credits/{credit['credit']}")["granted"]

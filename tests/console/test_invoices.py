@@ -132,6 +132,7 @@ def test_a_final_invoice_is_issued_voided_and_waived(
             page.goto("/invoices/next/S-1")
             page.get_by_role("button", name="Issue now").click()
             page.wait_for_url("**/invoices/2026-000003*")
+            page.locator("#void summary").click()
             page.get_by_label("Reason").fill("the customer objects")
             page.get_by_label("Issue a replacement now").uncheck()
             page.get_by_role("button", name="Void invoice").click()

@@ -16,6 +16,7 @@ def test_a_restored_ticket_says_why_it_is_empty_and_how_to_reach_the_customer(tm
         engine, clock = services.inbox.engine, services.clock
         dump = dump_tables(engine)
         ticket = SUPPORT.post("/tickets", {**TICKET, "subject": "By phone"})["ticket"]
+        SUPPORT.post(f"/tickets/{ticket}/response", {})
         restore(engine, dump, clock())
         staff = new_console(tmp_path, clock)
         sign_in(staff)
@@ -23,4 +24,5 @@ def test_a_restored_ticket_says_why_it_is_empty_and_how_to_reach_the_customer(tm
         assert new_portal("A-1", clock=clock).get(f"/tickets/{ticket}").status_code == 200
     assert "Restored ticket without its text" in listed
     assert f"with [{ticket}] in the subject" in page
+    assert "First response given. Its text is not stored here." in page
     assert "This ticket has no email address to reply to." in page

@@ -72,6 +72,7 @@ def test_staff_hear_of_emails_that_did_not_arrive_and_find_every_email_that_came
             assert SUPPORT.get("/tickets/T-000002")["account"] == "unknown"
             SUPPORT.post("/tickets", {"account": "unknown", "severity": "serious"})
             page.goto("/tickets/T-000002")
+            page.get_by_text("More actions").click()
             expect(page.get_by_role("button", name="Withdraw").first).to_be_visible()
             expect(page.get_by_role("button", name="Merge with another ticket")).to_have_count(0)
 

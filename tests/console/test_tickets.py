@@ -138,7 +138,7 @@ def test_a_ticket_is_answered_by_mouse(page: Page, installation: dict[str, str])
 def test_an_answer_by_phone_is_recorded_with_its_time(page: Page) -> None:
     subject = write_email()
     page.get_by_role("link", name=subject).click()
-    page.get_by_role("button", name="Answered by phone").click()
+    page.get_by_role("button", name="Record a response by phone").click()
     page.get_by_label("Answered at").fill("2026-01-01T10:00")
     page.get_by_role("button", name="Record", exact=True).click()
     expect(page.get_by_text("This is before the ticket was received")).to_be_visible()
@@ -147,7 +147,7 @@ def test_an_answer_by_phone_is_recorded_with_its_time(page: Page) -> None:
     expect(page.get_by_text("This is in the future")).to_be_visible()
     page.get_by_label("Answered at").fill("")
     page.get_by_role("button", name="Record", exact=True).click()
-    expect(page.get_by_role("button", name="Answered by phone")).to_be_hidden()
+    expect(page.get_by_role("button", name="Record a response by phone")).to_be_hidden()
     assert find_ticket(subject)["responded_at"]
 
 
@@ -357,6 +357,7 @@ def test_two_tickets_about_the_same_matter_become_one(page: Page) -> None:
     first, second = (find_ticket(write_email())["ticket"] for _ in range(2))
     eventually(lambda: all(read_ticket(one)["due_at"] for one in (first, second)))
     page.goto(f"/tickets/{second}")
+    page.get_by_text("More actions").click()
     page.get_by_role("button", name="Merge with another ticket").click()
     page.locator("#merge").get_by_role("button", name=first).click()
     expect(page.get_by_text(f"Ticket {second} was merged into this one.")).to_be_visible()
